@@ -150,14 +150,14 @@ impl Call {
 
     /// Asks on behalf of the client, in the datacenter that the query names, and waits for the reply.
     pub(crate) async fn ask<R>(&self, request: protocol::Call<R>) -> Result<R, Refused> {
-        let (request, reader) = request.split();
-        Ok(reader.read(self.serve(request.body).await.reply().await?)?)
+        let (body, reader) = request.split();
+        Ok(reader.read(self.serve(body).await.reply().await?)?)
     }
 
     /// Asks a datacenter on behalf of the client, and waits for the reply. An empty name means this datacenter.
     pub(crate) async fn ask_in<R>(&self, datacenter: &str, request: protocol::Call<R>) -> Result<R, Refusal> {
-        let (request, reader) = request.split();
-        reader.read(self.serve_in(datacenter, request.body).await.reply().await?)
+        let (body, reader) = request.split();
+        reader.read(self.serve_in(datacenter, body).await.reply().await?)
     }
 
     /// Hands the client's request to the node, for the datacenter that the query names. The reply may come later.
@@ -218,8 +218,8 @@ impl Call {
 
     /// Asks a datacenter about the federation. Servers of older releases answer like those without a WAN pool.
     pub(crate) async fn ask_federation<R>(&self, datacenter: &str, request: protocol::Call<R>) -> Result<R, Refusal> {
-        let (request, reader) = request.split();
-        match self.serve_in(datacenter, request.body).await.reply().await {
+        let (body, reader) = request.split();
+        match self.serve_in(datacenter, body).await.reply().await {
             // Older servers send all of these as plain text.
             Err(
                 Refusal::ConnectDisabled

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_node::extension::{Link, Resolution, Store, has_copies};
-use quorate_protocol::{AclQuery, Answered, Call, Caller, Consistency, Holder, Origin, Query, Refusal, calls};
+use quorate_protocol::{AclQuery, Answered, Call, Caller, Consistency, Holder, Origin, Query, Refusal, Request, calls};
 use quorate_state::{ANONYMOUS_SECRET, AclEntry, Revocation, Token};
 
 /// What a primary of ours would reply to [`calls::resolve_for`].
@@ -71,7 +71,7 @@ pub(super) async fn token_of(link: &Link, caller: Caller) -> Result<Option<Arc<T
     link.call(query(link, caller, Query::Acl(AclQuery::OwnToken), Consistency::Consistent)).await.map(token_in)
 }
 
-fn query(link: &Link, caller: Caller, query: Query, consistency: Consistency) -> Call<Answered> {
+fn query(link: &Link, caller: Caller, query: Query, consistency: Consistency) -> Call<Answered, Request> {
     calls::read(query, consistency).by(caller).to(&link.datacenter)
 }
 

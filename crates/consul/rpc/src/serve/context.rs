@@ -209,8 +209,8 @@ impl Context {
 impl Context {
     /// Sends a request with this context's caller and datacenter, and returns its typed reply.
     pub(crate) fn send<R>(&self, call: quorate_protocol::Call<R>) -> impl Future<Output = Result<R, Refusal>> {
-        let (request, reader) = call.split();
-        let served = self.serve(request.body);
+        let (body, reader) = call.split();
+        let served = self.serve(body);
         async move { reader.read(served.await?) }
     }
 

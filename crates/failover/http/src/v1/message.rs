@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use hyper::StatusCode;
-use quorate_protocol::{Access, Body};
+use quorate_protocol::{Access, Call, calls};
 
 use super::clusters::not_enabled;
 use super::request::{Failure, Read, Request};
@@ -26,8 +26,8 @@ pub struct Answered {
 
 impl Request {
     /// What to ask the node.
-    pub fn to_body(&self) -> Body {
-        Body::Failover(self.access(), Answer::bare(self).body)
+    pub fn to_call(&self) -> Call<Bytes> {
+        calls::failover(self.access(), Answer::bare(self).body)
     }
 
     /// Reads the node's answer.
@@ -102,8 +102,8 @@ mod tests {
     fn requests_keep_their_bytes_and_no_change_passes_as_a_read() {
         for (access, text) in FROZEN {
             assert_eq!(
-                Request::decode(access, text.as_bytes()).unwrap().to_body(),
-                Body::Failover(access, text.into())
+                Request::decode(access, text.as_bytes()).unwrap().to_call().split().0,
+                quorate_protocol::Body::Failover(access, text.into())
             );
             assert_eq!(Request::decode(Access::Read, text.as_bytes()).is_ok(), access == Access::Read, "{text}");
         }

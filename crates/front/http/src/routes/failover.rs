@@ -3,9 +3,10 @@
 use std::fmt::Display;
 use std::str::FromStr;
 
+use bytes::Bytes;
 use hyper::StatusCode;
 use quorate_failover_http::v1::{Answered, Change, Read, Request};
-use quorate_protocol::{Access, Body, Caller, Refusal, Reply, Resource};
+use quorate_protocol::{Access, Caller, Resource};
 
 use super::table::{Entry, get, post};
 use super::{Action, HandlerFuture, Needs};
@@ -44,10 +45,7 @@ const ACKNOWLEDGE: Action =
 fn serve(call: Call, parse: fn(&Call) -> Result<Request, Refused>) -> HandlerFuture {
     Box::pin(async move {
         let request = parse(&call)?;
-        let answered = match send(&call, request.to_body()).await.map_err(unavailable)? {
-            Reply::Control(answer) => request.outcome(&answer),
-            _ => return Err(Refusal::wrong_reply().into()),
-        };
+        let answered = request.outcome(&send(&call, &request).await.map_err(unavailable)?);
         let Answered { body, age_ms } = answered.map_err(|it| Refused { status: it.status, text: it.text.into() })?;
         let parsed = call.pretty().then(|| quorate_json::value(&body).ok()).flatten();
         let mut reply = parsed.map_or_else(|| reply::json(body), |value| call.json(&value));
@@ -58,11 +56,12 @@ fn serve(call: Call, parse: fn(&Call) -> Result<Request, Refused>) -> HandlerFut
 }
 
 /// A change needs the client's own token. The agent's default token would open it to everybody who reaches the port.
-async fn send(call: &Call, body: Body) -> Result<Reply, Refused> {
+async fn send(call: &Call, request: &Request) -> Result<Bytes, Refused> {
+    let (body, reader) = request.to_call().split();
     let caller = if body.is_write() { Caller::with_token(&call.token()) } else { call.caller() };
     let request =
         quorate_protocol::Request { datacenter: call.parameters.first("dc").into(), caller, client: call.peer, body };
-    Ok(call.server.node.serve(request).await.reply().await?)
+    Ok(reader.read(call.server.node.serve(request).await.reply().await?)?)
 }
 
 /// Consul's routes answer 500 when no server does. These are our own.

@@ -30,8 +30,8 @@ pub(super) async fn create(mut call: Call) -> Result<Outcome, Refused> {
     let id = call.server.node.host().random.uuid();
     let operation = Operation::QueryCreate(checked(&call, sent, id).await?);
     call.server.requests.increment();
-    let (request, reader) = calls::commit(operation).split();
-    let id = match call.serve(request.body).await.reply().await? {
+    let (body, reader) = calls::commit(operation).split();
+    let id = match call.serve(body).await.reply().await? {
         // Consul's servers choose the id themselves.
         Reply::Answered(answered) => match answered.content().queries()? {
             [query] => query.id,

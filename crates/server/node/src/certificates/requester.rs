@@ -25,7 +25,7 @@ pub(crate) struct Requester {
 
 impl Requester {
     /// Sends a request, and reads the reply.
-    pub(super) fn call<R>(&self, call: Call<R>) -> impl Future<Output = Result<R, Refusal>> {
+    pub(super) fn call<R>(&self, call: Call<R, impl Into<Request>>) -> impl Future<Output = Result<R, Refusal>> {
         call.via(&self.send)
     }
 

@@ -130,7 +130,10 @@ impl Datacenters {
     }
 
     /// Has a different datacenter answer a request, and reads the reply.
-    pub(crate) fn call<R>(self: &Arc<Self>, call: Call<R>) -> impl Future<Output = Result<R, Refusal>> {
+    pub(crate) fn call<R>(
+        self: &Arc<Self>,
+        call: Call<R, impl Into<Request>>,
+    ) -> impl Future<Output = Result<R, Refusal>> {
         call.via(move |request| -> BoxFuture<'_, _> {
             Box::pin(async move { self.forward(request).await.reply().await })
         })

@@ -19,7 +19,10 @@ use crate::routing::{LeaderWait, next_try};
 
 impl Node {
     /// Serves a request of this node's own, and waits for its reply.
-    pub(crate) fn call<R>(self: &Arc<Self>, call: Call<R>) -> impl Future<Output = Result<R, Refusal>> {
+    pub(crate) fn call<R>(
+        self: &Arc<Self>,
+        call: Call<R, impl Into<Request>>,
+    ) -> impl Future<Output = Result<R, Refusal>> {
         call.via(async |request| self.serve(request, self.leader_wait()).await.reply().await)
     }
 

@@ -175,7 +175,10 @@ impl Router {
     }
 
     /// Sends a request of this node's own to the route's target, and reads the reply.
-    pub(crate) fn call<R>(self: &Arc<Self>, call: Call<R>) -> impl Future<Output = Result<R, Refusal>> {
+    pub(crate) fn call<R>(
+        self: &Arc<Self>,
+        call: Call<R, impl Into<Request>>,
+    ) -> impl Future<Output = Result<R, Refusal>> {
         call.via(|request| self.ask(request))
     }
 

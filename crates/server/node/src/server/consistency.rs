@@ -200,11 +200,11 @@ impl Server {
 /// Asks the leader for the read index.
 fn ask_leader(router: Weak<Router>, consistency: Consistency, wait: LeaderWait) -> Sent {
     Box::pin(async move {
-        let (request, reader) = calls::read_index(consistency).split();
+        let (body, reader) = calls::read_index(consistency).split();
         let (sent, replaced) = {
             let router = router.upgrade().ok_or_else(Refusal::stopping)?;
             let leader = router.route().target().ok_or(ReadError::NoLeader)?;
-            let sent = router.send(&leader, &request, wait.0);
+            let sent = router.send(&leader, &body.into(), wait.0);
             (sent, OptionFuture::from(router.route().next_target(leader.0)))
         };
         // All later reads wait for this request, and a frozen leader never answers it.

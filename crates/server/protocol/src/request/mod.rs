@@ -66,11 +66,20 @@ impl Request {
     }
 }
 
+impl From<Body> for Request {
+    fn from(body: Body) -> Self {
+        Self::local(body)
+    }
+}
+
 /// A request whose reply is an `R`. [`calls`] has one function for each kind.
+///
+/// It starts as a bare [`Body`], and becomes a whole [`Request`] when it is given a caller or a datacenter. A front end
+/// that fills those in itself takes only the bare kind, so it can't drop them.
 #[derive(Debug)]
 #[must_use]
-pub struct Call<R> {
-    request: Request,
+pub struct Call<R, Content = Body> {
+    request: Content,
     reader: ReplyReader<R>,
 }
 
@@ -85,42 +94,40 @@ impl<R> ReplyReader<R> {
     }
 }
 
-impl<R> Clone for Call<R> {
+impl<R, Content: Clone> Clone for Call<R, Content> {
     fn clone(&self) -> Self {
         Self { request: self.request.clone(), reader: ReplyReader(self.reader.0) }
     }
 }
 
 impl<R> Call<R> {
-    /// An anonymous request to the node's own datacenter.
     pub(crate) fn new(body: impl Into<Body>, read: fn(Reply) -> Option<R>) -> Self {
-        Self { request: Request::local(body.into()), reader: ReplyReader(read) }
-    }
-
-    /// Sets the caller.
-    pub fn by(mut self, caller: Caller) -> Self {
-        self.request.caller = caller;
-        self
-    }
-
-    /// Sets the datacenter that is asked.
-    pub fn to(mut self, datacenter: &str) -> Self {
-        self.request.datacenter = datacenter.into();
-        self
-    }
-
-    /// Sets the [source address](Request::client).
-    pub fn charged_to(mut self, client: Option<IpAddr>) -> Self {
-        self.request.client = client;
-        self
+        Self { request: body.into(), reader: ReplyReader(read) }
     }
 
     /// Sends a request that is meant for the LAN pool to a server's WAN pool instead.
     pub fn in_wan_pool(mut self) -> Self {
-        if let Body::Pool(request) = self.request.body {
-            self.request.body = PoolRequest::Wan(request.into()).into();
+        if let Body::Pool(request) = self.request {
+            self.request = PoolRequest::Wan(request.into()).into();
         }
         self
+    }
+}
+
+impl<R, Content: Into<Request>> Call<R, Content> {
+    /// Sets the caller. Without one, the request is anonymous.
+    pub fn by(self, caller: Caller) -> Call<R, Request> {
+        Call { request: Request { caller, ..self.request.into() }, reader: self.reader }
+    }
+
+    /// Sets the datacenter that is asked. Without one, it is the node's own.
+    pub fn to(self, datacenter: &str) -> Call<R, Request> {
+        Call { request: self.request.into().to(datacenter), reader: self.reader }
+    }
+
+    /// Sets the [source address](Request::client).
+    pub fn charged_to(self, client: Option<IpAddr>) -> Call<R, Request> {
+        Call { request: Request { client, ..self.request.into() }, reader: self.reader }
     }
 
     /// Has `send` deliver the request, and reads the reply.
@@ -130,11 +137,11 @@ impl<R> Call<R> {
         E: From<Refusal>,
     {
         let Self { request, reader } = self;
-        send(request).map(move |reply| Ok(reader.read(reply?)?))
+        send(request.into()).map(move |reply| Ok(reader.read(reply?)?))
     }
 
     /// Splits the call, for a sender that has to look at the request or the reply itself.
-    pub fn split(self) -> (Request, ReplyReader<R>) {
+    pub fn split(self) -> (Content, ReplyReader<R>) {
         (self.request, self.reader)
     }
 }

@@ -47,7 +47,7 @@ impl Handle {
     }
 
     /// Serves a request, and waits for its reply.
-    pub fn call<R>(&self, call: Call<R>) -> impl Future<Output = Result<R, Refusal>> {
+    pub fn call<R>(&self, call: Call<R, impl Into<Request>>) -> impl Future<Output = Result<R, Refusal>> {
         self.0.call(call)
     }
 

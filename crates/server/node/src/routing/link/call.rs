@@ -59,7 +59,10 @@ impl Link {
     }
 
     /// Sends a request of this server's own, which clients can't crowd out.
-    pub fn call<R>(&self, call: quorate_protocol::Call<R>) -> impl Future<Output = Result<R, Refusal>> {
+    pub fn call<R>(
+        &self,
+        call: quorate_protocol::Call<R, impl Into<Request>>,
+    ) -> impl Future<Output = Result<R, Refusal>> {
         call.via(|request| self.send(request))
     }
 
