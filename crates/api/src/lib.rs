@@ -36,6 +36,8 @@ pub mod txn;
 pub mod ui;
 pub mod usage;
 
+mod check_definition;
+mod service;
 mod time;
 mod wire;
 

@@ -5,66 +5,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use serde_json::value::RawValue;
 
-use crate::catalog::{AddressMap, Locality, TextMap, Weights};
-use crate::kept::Kept;
-use crate::port::ServicePort;
-use crate::proxy::{ConnectProxy, ServiceConnect};
-use crate::wire::is_empty;
-
-/// A service of this agent.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub struct AgentService<'a> {
-    /// The kind; left out for a typical service.
-    #[serde(skip_serializing_if = "is_empty")]
-    pub kind: Cow<'a, str>,
-    /// Unique on the agent.
-    #[serde(rename = "ID")]
-    pub id: Cow<'a, str>,
-    /// The service's name.
-    pub service: Cow<'a, str>,
-    /// The labels; `[]` if there are none.
-    pub tags: Cow<'a, [String]>,
-    /// The metadata; `{}` if there is none.
-    pub meta: Cow<'a, TextMap>,
-    /// The port; 0 for none.
-    pub port: i64,
-    /// Its named ports; left out if it has none.
-    #[serde(skip_serializing_if = "Kept::is_default")]
-    pub ports: Kept<'a, Vec<ServicePort>>,
-    /// Its own address, or empty.
-    pub address: Cow<'a, str>,
-    /// The path of its Unix socket; left out for none.
-    #[serde(skip_serializing_if = "is_empty")]
-    pub socket_path: Cow<'a, str>,
-    /// Addresses by purpose; left out if there are none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub tagged_addresses: Option<Cow<'a, AddressMap>>,
-    /// The weights.
-    pub weights: Weights,
-    /// Whether others may change its tags in the catalog.
-    pub enable_tag_override: bool,
-    /// A hash of all of it, for waiting for a change; only present for a single service.
-    #[serde(skip_serializing_if = "is_empty")]
-    pub content_hash: Cow<'a, str>,
-    /// The proxy part; left out for a typical service.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub proxy: Option<Kept<'a, ConnectProxy>>,
-    /// The connect part; left out if it is empty.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub connect: Option<Kept<'a, ServiceConnect>>,
-    /// Its role among AI agents; left out if not given.
-    #[serde(rename = "AI", deserialize_with = "crate::kept::free_form", skip_serializing_if = "Kept::is_default")]
-    pub ai: Kept<'a, Option<Value>>,
-    /// The agent's datacenter.
-    pub datacenter: Cow<'a, str>,
-    /// Its locality; left out if not given.
-    #[serde(skip_serializing_if = "Kept::is_default")]
-    pub locality: Kept<'a, Option<Locality>>,
-}
+pub use crate::service::AgentService;
 
 /// A check of this agent, as `/v1/agent/checks` lists it. Its definition is never shown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,14 +8,12 @@ use std::collections::BTreeMap;
 
 use quorate_base::duration::GoDuration;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use crate::catalog::{AddressMap, Locality, Node, NodeService, TextMap, Weights};
+use crate::catalog::{Node, NodeService};
 use crate::check::{CheckDefinition, HealthCheck};
 use crate::kept::Kept;
 use crate::kv::{Bytes64, KvPair};
-use crate::port::ServicePort;
-use crate::proxy::{ConnectProxy, ServiceConnect};
+pub use crate::service::{TxnServiceEntry, TxnWeights};
 use crate::wire::{DurationInput, duration_text, is_false, is_zero};
 
 /// The body of `PUT /v1/txn`.
@@ -100,112 +98,6 @@ pub struct TxnCheck {
     pub verb: String,
     /// The check.
     pub check: TxnCheckEntry,
-}
-
-/// A service in a transaction.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "api.AgentService", rename_all = "PascalCase", default)]
-pub struct TxnServiceEntry {
-    /// The kind of service; empty for a typical one.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub kind: String,
-    /// Unique on its node.
-    #[serde(rename = "ID")]
-    pub id: String,
-    /// The service's name.
-    pub service: String,
-    /// The tags.
-    pub tags: Vec<String>,
-    /// The metadata.
-    pub meta: TextMap,
-    /// The port; 0 for none.
-    pub port: i64,
-    /// Its own address, or empty.
-    pub address: String,
-    /// The path of the Unix socket, or empty.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub socket_path: String,
-    /// Its addresses by purpose.
-    #[serde(skip_serializing_if = "AddressMap::is_empty")]
-    pub tagged_addresses: AddressMap,
-    /// The weights. Unlike in a registration, they default to 0.
-    pub weights: TxnWeights,
-    /// Whether others may change the tags.
-    pub enable_tag_override: bool,
-    /// Ignored.
-    #[serde(skip_serializing_if = "is_zero")]
-    pub create_index: u64,
-    /// The index that `cas` and `delete-cas` compare.
-    #[serde(skip_serializing_if = "is_zero")]
-    pub modify_index: u64,
-    /// Ignored.
-    #[serde(skip_serializing)]
-    pub content_hash: String,
-    /// The proxy part.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub proxy: Option<Kept<'static, ConnectProxy>>,
-    /// The connect part.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub connect: Option<Kept<'static, ServiceConnect>>,
-    /// Its named ports, from newer clients.
-    #[serde(skip_serializing_if = "Kept::is_default")]
-    pub ports: Kept<'static, Vec<ServicePort>>,
-    /// Its locality, since Consul 1.16.
-    #[serde(skip_serializing_if = "Kept::is_default")]
-    pub locality: Kept<'static, Option<Locality>>,
-    /// Its role among AI agents, from newer clients.
-    #[serde(rename = "AI", deserialize_with = "crate::kept::free_form")]
-    pub ai: Kept<'static, Option<Value>>,
-    /// The cluster it was imported from.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub peer_name: String,
-    /// A namespace; only the default exists.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub namespace: String,
-    /// A partition; only the default exists.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub partition: String,
-    /// Ignored.
-    #[serde(skip_serializing)]
-    pub datacenter: String,
-}
-
-impl TxnServiceEntry {
-    /// Converts the service to the catalog's format.
-    pub fn into_node_service(self) -> NodeService<'static> {
-        let TxnWeights { passing, warning } = self.weights;
-        NodeService {
-            kind: self.kind.into(),
-            id: self.id.into(),
-            service: self.service.into(),
-            tags: Some(self.tags.into()),
-            address: self.address.into(),
-            tagged_addresses: (!self.tagged_addresses.is_empty()).then_some(Cow::Owned(self.tagged_addresses)),
-            meta: Some(Cow::Owned(self.meta)),
-            port: self.port,
-            socket_path: self.socket_path.into(),
-            weights: Some(Weights { passing, warning }),
-            enable_tag_override: self.enable_tag_override,
-            proxy: self.proxy.unwrap_or_default(),
-            connect: self.connect.unwrap_or_default(),
-            ports: self.ports,
-            locality: self.locality,
-            ai: self.ai,
-            peer_name: self.peer_name.into(),
-            create_index: self.create_index,
-            modify_index: self.modify_index,
-        }
-    }
-}
-
-/// The weights of a service in a transaction.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "api.AgentWeights", rename_all = "PascalCase", default)]
-pub struct TxnWeights {
-    /// The weight while it is passing.
-    pub passing: i64,
-    /// The weight while it is warning.
-    pub warning: i64,
 }
 
 /// A check in a transaction.

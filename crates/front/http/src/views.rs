@@ -1,20 +1,16 @@
 //! The contents of the state as the API shows them.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 use quorate_api as api;
 use quorate_base::duration::GoDuration;
 use quorate_mesh::parts;
+use quorate_mesh::services::or_null;
+pub(crate) use quorate_mesh::services::{agent_service, catalog_service, node_service as service};
 use quorate_protocol::Instance;
 use quorate_state as state;
 
 use crate::encode;
-
-/// A map that Consul shows as `null` if it is empty.
-fn or_null(map: &BTreeMap<String, String>) -> Option<Cow<'_, BTreeMap<String, String>>> {
-    (!map.is_empty()).then_some(Cow::Borrowed(map))
-}
 
 /// An instance with its node and the checks of both.
 pub(crate) fn health_entry<'a>(instance: &'a Instance, datacenter: &'a str) -> api::HealthEntry<'a> {
@@ -55,78 +51,6 @@ pub(crate) fn node<'a>(node: &'a state::Node, datacenter: &'a str) -> api::Node<
         locality: parts::shown(&node.locality),
         create_index: node.stamp.created,
         modify_index: node.stamp.modified,
-    }
-}
-
-pub(crate) fn address_map(
-    addresses: &BTreeMap<String, state::ServiceAddress>,
-) -> Option<Cow<'_, api::catalog::AddressMap>> {
-    let copy = |(purpose, at): (&String, &state::ServiceAddress)| {
-        (purpose.clone(), api::ServiceAddress { address: at.address.clone(), port: at.port })
-    };
-    (!addresses.is_empty()).then(|| Cow::Owned(addresses.iter().map(copy).collect()))
-}
-
-pub(crate) fn weights(weights: state::Weights) -> api::Weights {
-    api::Weights { passing: weights.passing, warning: weights.warning }
-}
-
-/// An instance as its node lists it.
-pub(crate) fn service(service: &state::Service) -> api::NodeService<'_> {
-    api::NodeService {
-        kind: (&*service.kind).into(),
-        id: (&*service.id).into(),
-        service: (&*service.name).into(),
-        tags: Some((&*service.tags).into()),
-        address: (&*service.address).into(),
-        tagged_addresses: address_map(&service.tagged_addresses),
-        meta: or_null(&service.meta),
-        port: service.port,
-        socket_path: (&*service.socket_path).into(),
-        weights: Some(weights(service.weights)),
-        enable_tag_override: service.enable_tag_override,
-        proxy: parts::shown(&service.proxy),
-        connect: parts::shown(&service.connect),
-        ports: parts::shown(&service.ports),
-        locality: parts::shown(&service.locality),
-        ai: parts::shown(&service.ai),
-        peer_name: "".into(),
-        create_index: service.stamp.created,
-        modify_index: service.stamp.modified,
-    }
-}
-
-/// An instance together with its node.
-pub(crate) fn catalog_service<'a>(
-    node: &'a state::Node,
-    service: &'a state::Service,
-    datacenter: &'a str,
-) -> api::CatalogService<'a> {
-    api::CatalogService {
-        id: (&*node.id).into(),
-        // As its registration spelled it; the node may have been registered with a different spelling since.
-        node: (&*service.node).into(),
-        address: (&*node.address).into(),
-        datacenter: datacenter.into(),
-        tagged_addresses: or_null(&node.tagged_addresses),
-        node_meta: or_null(&node.meta),
-        service_kind: (&*service.kind).into(),
-        service_id: (&*service.id).into(),
-        service_name: (&*service.name).into(),
-        service_tags: (&*service.tags).into(),
-        service_address: (&*service.address).into(),
-        service_tagged_addresses: address_map(&service.tagged_addresses),
-        service_weights: weights(service.weights),
-        service_meta: Cow::Borrowed(&service.meta),
-        service_port: service.port,
-        service_socket_path: (&*service.socket_path).into(),
-        service_enable_tag_override: service.enable_tag_override,
-        service_proxy: parts::shown(&service.proxy),
-        service_connect: parts::shown(&service.connect),
-        service_locality: parts::shown(&service.locality),
-        peer_name: "".into(),
-        create_index: service.stamp.created,
-        modify_index: service.stamp.modified,
     }
 }
 

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use quorate_api as api;
-use quorate_mesh::parts;
+use quorate_mesh::services;
 use quorate_protocol::validate;
-use quorate_state::{CheckStatus, Service, ServiceAddress, Stamp, Weights, validate_tags};
+use quorate_state::{CheckStatus, Service, ServiceAddress, Weights, validate_tags};
 
 use crate::definition::*;
 use crate::error::DefinitionError;
@@ -138,36 +138,14 @@ fn service(id: String, body: api::ServiceDefinition) -> Result<Service, Definiti
         return Err(wrong("Invalid Weights: DNS Weight must be between 0 and 65535"));
     }
     validate_tags(&id, &body.tags).map_err(wrong)?;
-    let address =
-        |(purpose, at): (String, api::ServiceAddress)| (purpose, ServiceAddress { address: at.address, port: at.port });
-    let mut tagged_addresses: BTreeMap<_, _> = body.tagged_addresses.into_iter().map(address).collect();
-    check_families(&tagged_addresses)?;
-    if let Some(family) = family(&body.address) {
+    let mut service = services::from_definition(id, body);
+    check_families(&service.tagged_addresses)?;
+    if let Some(family) = family(&service.address) {
         for purpose in ["lan", "wan"] {
-            let own = ServiceAddress { address: body.address.clone(), port: body.port };
-            tagged_addresses.entry(format!("{purpose}_{family}")).or_insert(own);
+            let own = ServiceAddress { address: service.address.clone(), port: service.port };
+            service.tagged_addresses.entry(format!("{purpose}_{family}")).or_insert(own);
         }
     }
-    let service = Service {
-        node: String::new(),
-        id,
-        name: body.name,
-        tags: body.tags.into(),
-        address: body.address,
-        tagged_addresses,
-        meta: body.meta,
-        port: body.port,
-        socket_path: body.socket_path,
-        weights: Weights { passing: weights.passing, warning: weights.warning },
-        enable_tag_override: body.enable_tag_override,
-        kind: body.kind,
-        proxy: parts::repaired(body.proxy),
-        connect: parts::repaired(body.connect),
-        ports: parts::repaired(body.ports),
-        locality: parts::repaired(body.locality),
-        ai: parts::repaired(body.ai),
-        stamp: Stamp::default(),
-    };
     match service.problem() {
         Some(problem) => Err(wrong(problem)),
         None => Ok(service),

@@ -28,6 +28,7 @@ mod permissions;
 mod plan;
 mod query;
 pub mod remote;
+pub mod services;
 mod shape;
 #[cfg(test)]
 mod tests;

@@ -13,7 +13,7 @@ use quorate_protocol::{Access, Resource};
 use quorate_state::CheckStatus;
 
 use super::agent_checks::text_bytes;
-use super::agent_services::{self, agent};
+use super::agent_services::agent;
 use super::filtering::{is_long, produce};
 use crate::call::Call;
 use crate::encode;
@@ -93,7 +93,7 @@ fn health_of<'a>(
     }
     let shown = api::AgentServiceHealth {
         aggregated_status: health.word(),
-        service: Some(agent_services::view(service, server.node.datacenter())),
+        service: Some(crate::views::agent_service(service, server.node.datacenter())),
         checks: Some(checks),
     };
     (health, shown)

@@ -1,6 +1,5 @@
 //! The agent's services: `/v1/agent/services`, `/v1/agent/service/...` and `/v1/agent/maintenance`.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use hyper::header::HeaderValue;
@@ -60,39 +59,6 @@ impl From<AgentError> for Refused {
     }
 }
 
-/// The kinds of service that are shown with a `Proxy` part even if it is empty.
-const IS_PROXY: [&str; 4] = ["connect-proxy", "mesh-gateway", "terminating-gateway", "ingress-gateway"];
-
-/// The `Proxy` part as the agent shows it.
-fn proxy(kept: &str) -> api::Kept<'_, api::ConnectProxy> {
-    let part = api::Kept::<api::ConnectProxy>::from_text(kept).part().unwrap_or_default();
-    api::Kept::from_owned_text(serde_json::to_string(&part.of_agent()).unwrap_or_default())
-}
-
-/// A service as the agent shows it.
-pub(super) fn view<'a>(service: &'a Service, datacenter: &'a str) -> api::AgentService<'a> {
-    api::AgentService {
-        kind: (&*service.kind).into(),
-        id: (&*service.id).into(),
-        service: (&*service.name).into(),
-        tags: (&*service.tags).into(),
-        meta: Cow::Borrowed(&service.meta),
-        port: service.port,
-        ports: parts::shown(&service.ports),
-        address: (&*service.address).into(),
-        socket_path: (&*service.socket_path).into(),
-        tagged_addresses: views::address_map(&service.tagged_addresses),
-        weights: views::weights(service.weights),
-        enable_tag_override: service.enable_tag_override,
-        content_hash: "".into(),
-        proxy: IS_PROXY.contains(&&*service.kind).then(|| proxy(service.proxy.json())),
-        connect: (!service.connect.json().is_empty()).then(|| parts::shown(&service.connect)),
-        ai: parts::shown(&service.ai),
-        datacenter: datacenter.into(),
-        locality: parts::shown(&service.locality),
-    }
-}
-
 pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let mut filtering = Filtering::of(&call, &CATALOG_NODE, Refused::from).await?;
@@ -103,7 +69,7 @@ pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     own_answer(&call, is_long, is_filtered, move |server, pretty| {
         let mut passing = BTreeMap::new();
         for (id, entry) in &services {
-            let service = view(&entry.service, server.node.datacenter());
+            let service = views::agent_service(&entry.service, server.node.datacenter());
             if filtering.passes(&service)? {
                 passing.insert(&**id, service);
             }
@@ -124,7 +90,7 @@ async fn found(call: &Call, services: &Services, id: &str) -> Result<(String, Re
     let service = service.clone();
     let is_long = is_long([bytes_of(&service)]);
     let encode = move |server: &Shared, pretty| {
-        let mut service = view(&service, server.node.datacenter());
+        let mut service = views::agent_service(&service, server.node.datacenter());
         let hash = content_hash::of_service(&service);
         service.content_hash = (&*hash).into();
         let body = server.large.count(encode::json(&service, pretty).into())?;

@@ -1,7 +1,7 @@
 //! Converts the bodies of registrations and transactions to what the state takes.
 
 use quorate_api as api;
-use quorate_mesh::parts;
+use quorate_mesh::{parts, services};
 use quorate_protocol::validate;
 use quorate_state as state;
 use quorate_state::{CheckStatus, Stamp};
@@ -31,7 +31,7 @@ pub(super) fn registration(body: api::Registration) -> Result<state::Registratio
         locality: parts::of(body.locality),
         stamp: Stamp::default(),
     };
-    let service = body.service.map(|body| service(&node.name, body));
+    let service = body.service.map(|body| services::from_registration(&node.name, body));
     if let Some(problem) = service.as_ref().and_then(state::Service::problem) {
         return Err(Refused::bad_request(format!("{DECODE_FAILED}: {problem}")));
     }
@@ -50,35 +50,6 @@ pub(super) fn validate_service(service: &state::Service) -> Result<(), String> {
     let ports = parts::shown(&service.ports).part().map_err(|error| error.to_string())?;
     api::ServicePort::check(&ports).map_err(|error| error.to_string())?;
     validate::service(service)
-}
-
-/// Converts a service. Its stamp has the index that `cas` compares.
-pub(super) fn service(node: &str, body: api::NodeService<'static>) -> state::Service {
-    let weights = body.weights.unwrap_or_default();
-    let addresses = body.tagged_addresses.unwrap_or_default().into_owned();
-    let address = |(purpose, at): (String, api::ServiceAddress)| {
-        (purpose, state::ServiceAddress { address: at.address, port: at.port })
-    };
-    state::Service {
-        node: node.to_owned(),
-        id: body.id.into_owned(),
-        name: body.service.into_owned(),
-        tags: body.tags.unwrap_or_default().into(),
-        address: body.address.into_owned(),
-        tagged_addresses: addresses.into_iter().map(address).collect(),
-        meta: body.meta.unwrap_or_default().into_owned(),
-        port: body.port,
-        socket_path: body.socket_path.into_owned(),
-        weights: state::Weights { passing: weights.passing, warning: weights.warning },
-        enable_tag_override: body.enable_tag_override,
-        kind: body.kind.into_owned(),
-        proxy: parts::of(body.proxy),
-        connect: parts::of(body.connect),
-        ports: parts::of(body.ports),
-        locality: parts::of(body.locality),
-        ai: parts::of(body.ai),
-        stamp: Stamp { created: 0, modified: body.modify_index },
-    }
 }
 
 /// Converts a check. Its stamp has the index that `cas` compares.

@@ -178,7 +178,7 @@ fn convert(wanted: Vec<api::TxnOperation>, terms: &Terms) -> Result<Txn, Refused
 
 fn service_operation(wanted: api::txn::TxnService) -> Result<TxnOperation, InvalidStep> {
     let verb = validate::catalog_verb("Service", &wanted.verb, wanted.service.modify_index)?;
-    let service = registration::service(&wanted.node, wanted.service.into_node_service());
+    let service = quorate_mesh::services::from_registration(&wanted.node, wanted.service.into_node_service());
     if matches!(verb, CatalogVerb::Set | CatalogVerb::Cas(_)) {
         registration::validate_service(&service).map_err(InvalidStep::Incomplete)?;
     }

@@ -53,7 +53,7 @@ impl Machine {
             {
                 overridden.push((id.clone(), there.tags.clone()));
             }
-            if !there.is_some_and(|there| is_same_service(&here.service, there)) {
+            if !there.is_some_and(|there| here.service.is_registered_as(there)) {
                 different.push(id.clone());
             }
             if there.is_some_and(|there| there.name != here.service.name) && self.sync.denied_services.contains(id) {
@@ -134,47 +134,6 @@ fn is_same_node(here: &Node, there: &Node) -> bool {
         && here.address == *address
         && here.tagged_addresses == *tagged_addresses
         && here.meta == *meta
-}
-
-/// Whether the catalog has the same service. Tags that others may override don't count.
-fn is_same_service(here: &Service, there: &Service) -> bool {
-    // All fields are named, so that a new one can't be forgotten.
-    let Service {
-        node: _,
-        stamp: _,
-        id,
-        name,
-        tags,
-        address,
-        tagged_addresses,
-        meta,
-        port,
-        socket_path,
-        weights,
-        enable_tag_override,
-        kind,
-        proxy,
-        connect,
-        ports,
-        locality,
-        ai,
-    } = there;
-    here.id == *id
-        && here.name == *name
-        && (here.enable_tag_override || here.tags == *tags)
-        && here.address == *address
-        && here.tagged_addresses == *tagged_addresses
-        && here.meta == *meta
-        && here.port == *port
-        && here.socket_path == *socket_path
-        && here.weights == *weights
-        && here.enable_tag_override == *enable_tag_override
-        && here.kind == *kind
-        && here.proxy == *proxy
-        && here.connect == *connect
-        && here.ports == *ports
-        && here.locality == *locality
-        && here.ai == *ai
 }
 
 fn is_same_check(here: &CheckEntry, there: &Check) -> bool {

@@ -74,6 +74,47 @@ pub struct Service {
 }
 
 impl Service {
+    /// Whether the catalog has an agent's service as it is. Tags that may be overridden don't count.
+    pub fn is_registered_as(&self, registered: &Self) -> bool {
+        // All fields are named, so that a new one can't be forgotten.
+        let Self {
+            node: _,
+            stamp: _,
+            id,
+            name,
+            tags,
+            address,
+            tagged_addresses,
+            meta,
+            port,
+            socket_path,
+            weights,
+            enable_tag_override,
+            kind,
+            proxy,
+            connect,
+            ports,
+            locality,
+            ai,
+        } = registered;
+        self.id == *id
+            && self.name == *name
+            && (self.enable_tag_override || self.tags == *tags)
+            && self.address == *address
+            && self.tagged_addresses == *tagged_addresses
+            && self.meta == *meta
+            && self.port == *port
+            && self.socket_path == *socket_path
+            && self.weights == *weights
+            && self.enable_tag_override == *enable_tag_override
+            && self.kind == *kind
+            && self.proxy == *proxy
+            && self.connect == *connect
+            && self.ports == *ports
+            && self.locality == *locality
+            && self.ai == *ai
+    }
+
     /// The service that it stands for, if it is a sidecar proxy.
     pub fn proxy_destination(&self) -> Option<String> {
         let proxy = self.proxy.get().filter(|_| self.kind == "connect-proxy")?;
