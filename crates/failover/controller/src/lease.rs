@@ -123,7 +123,7 @@ impl Lease {
     }
 
     async fn renew(&self, node: &Handle, database: &Database<'_>, flags: u64) -> Result<(), Error> {
-        let caller = node.agent_caller();
+        let caller = node.acl().agent_caller();
         let session = match read(node, &caller, &self.database).await? {
             Some(Entry { holder: Some(session), ttl, flags: stored }) => {
                 let renewal = calls::renew_session(session).by(caller.clone());

@@ -71,7 +71,7 @@ impl Failover {
         let service =
             Arc::new(Service { context, handler, controller: watch::Sender::new(None), calls: Mutex::default() });
         let weak: Weak<Service> = Arc::downgrade(&service);
-        node.set_controller(weak);
+        node.leader().set_controller(weak);
         let leading = service.clone();
         host.spawn(async move {
             tokio::select! {
@@ -95,7 +95,7 @@ impl Failover {
 
     /// How a database server is published, according to this server's own state. That needs no leader.
     pub fn listing(&self, key: &InstanceKey) -> Option<Listing> {
-        let state = self.node().view_now(&Caller::itself(), Consistency::STALE)?;
+        let state = self.node().reads().view_now(&Caller::itself(), Consistency::STALE)?;
         Some(publish::listing(key, &state, &self.0.context.settings))
     }
 

@@ -58,7 +58,7 @@ struct Inner {
 impl Inner {
     /// DNS queries carry no token, so all of them are asked with the agent's.
     fn caller(&self) -> Caller {
-        self.node.tokens().for_use(AgentToken::Dns)
+        self.node.acl().tokens().for_use(AgentToken::Dns)
     }
 }
 
@@ -199,9 +199,9 @@ impl Worker {
         let inner = &*self.service.0;
         let settings = &self.responder.zone().settings;
         if !settings.allow_stale {
-            return inner.node.view_now(&inner.caller(), Consistency::Default);
+            return inner.node.reads().view_now(&inner.caller(), Consistency::Default);
         }
-        let view = inner.node.view_now(&inner.caller(), Consistency::Stale(Some(settings.max_stale)))?;
+        let view = inner.node.reads().view_now(&inner.caller(), Consistency::Stale(Some(settings.max_stale)))?;
         if Duration::from_millis(view.freshness().last_contact_ms) > STALE {
             inner.metrics.stale_queries.increment();
         }
@@ -237,7 +237,7 @@ impl Service {
         let mut outside_rounds = 0;
         let mut executed = Vec::new();
         let mut fetched = Vec::new();
-        let mut view = inner.node.subject_view(&inner.caller(), consistency).await;
+        let mut view = inner.node.reads().subject_view(&inner.caller(), consistency).await;
         for _ in 0..ROUNDS_MAX {
             match outcome {
                 Some(Outcome::Resolve(names)) if outside_rounds < OUTSIDE_ROUNDS_MAX => {
@@ -246,7 +246,7 @@ impl Service {
                 }
                 Some(Outcome::Learn(subjects)) => {
                     if let Ok(known) = view {
-                        view = inner.node.complete(known, consistency, subjects).await;
+                        view = inner.node.reads().complete(known, consistency, subjects).await;
                     }
                 }
                 Some(Outcome::Fetch(name)) => {
@@ -292,7 +292,7 @@ impl Service {
     /// Runs a prepared query, if that is possible without waiting.
     fn execute_now(&self, view: &View, execute: &Execute, client: IpAddr) -> Option<Executed> {
         let execute = for_client(execute, client);
-        Some(Executed { found: self.0.node.execute_now(view, &execute)?, name: execute.name })
+        Some(Executed { found: self.0.node.reads().execute_now(view, &execute)?, name: execute.name })
     }
 
     /// Has the node run a prepared query.

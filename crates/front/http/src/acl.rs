@@ -260,15 +260,15 @@ fn expanded(own: &Token, entries: &[AclEntry], node: &Handle) -> api::ExpandedTo
         expanded_policies: Some(policies).filter(|list| !list.is_empty()),
         expanded_roles: Some(roles).filter(|list| !list.is_empty()),
         agent_default_policy: default_policy(node).to_owned(),
-        agent_down_policy: node.acl().map_or("", |config| config.down_policy.word()).to_owned(),
-        resolved_by_agent: node.registration().node.name.clone(),
+        agent_down_policy: node.acl().config().map_or("", |config| config.down_policy.word()).to_owned(),
+        resolved_by_agent: node.leader().registration().node.name.clone(),
         ..api::ExpandedToken::default()
     }
 }
 
 /// The word for what holds where no rule applies.
 pub(crate) fn default_policy(node: &Handle) -> &'static str {
-    match node.acl().map(|config| config.default_policy) {
+    match node.acl().config().map(|config| config.default_policy) {
         Some(DefaultPolicy::Deny) => "deny",
         Some(DefaultPolicy::Allow) | None => "allow",
     }

@@ -220,7 +220,7 @@ impl Asker {
             }
             Ok::<_, Refused>(Arc::new(rendered))
         };
-        self.server.node.offload_if_long(is_long, render).await?
+        self.server.node.workers().run_if_long(is_long, render).await?
     }
 
     /// The reply that carries an answer.
@@ -228,7 +228,7 @@ impl Asker {
         if self.accepts_gzip && rendered.is_long_to_compress() {
             let rendered = rendered.clone();
             let server = self.server.clone();
-            self.server.node.offload_always(move || drop(rendered.compress(&server.large).clone())).await;
+            self.server.node.workers().run_always(move || drop(rendered.compress(&server.large).clone())).await;
         }
         let mut reply = rendered.to_reply(self.accepts_gzip, &self.server.large);
         if matches!(self.form, Form::Summary(_)) && reply.status() == hyper::StatusCode::NOT_FOUND {

@@ -75,7 +75,7 @@ pub(crate) fn token_of<'a>(parameters: &'a Parameters, headers: &'a HeaderMap) -
 
 /// The caller that sent this token. A request without one gets the agent's default token.
 pub(crate) fn caller_with(token: &str, server: &Shared) -> Caller {
-    Caller::with_token(token).or_else(|| server.node.tokens().get(AgentToken::Default))
+    Caller::with_token(token).or_else(|| server.node.acl().tokens().get(AgentToken::Default))
 }
 
 impl Call {
@@ -127,7 +127,7 @@ impl Call {
 
     /// The caller's permissions, for what the agent answers itself.
     pub(crate) async fn permissions(&self) -> Result<Permissions, Refused> {
-        Ok(self.server.node.permissions(&self.caller()).await?)
+        Ok(self.server.node.acl().permissions(&self.caller()).await?)
     }
 
     /// Ends when the caller may no longer read this, with the refusal. Boxed, because long requests keep it.
@@ -135,9 +135,9 @@ impl Call {
         let node = self.server.node.clone();
         let caller = self.caller();
         let name = name.to_owned();
-        match node.acl() {
+        match node.acl().config() {
             Some(_) => {
-                Box::pin(async move { node.permission_lost(&caller, resource, Access::Read, &name).await.into() })
+                Box::pin(async move { node.acl().permission_lost(&caller, resource, Access::Read, &name).await.into() })
             }
             None => Box::pin(std::future::pending()),
         }
@@ -247,7 +247,7 @@ impl Call {
     pub(crate) async fn permissions_at_servers(&self, caller: &Caller) -> Result<Permissions, Refusal> {
         match self.remote_datacenter() {
             Some(datacenter) => self.server.node.permissions_in(&datacenter, caller).await,
-            None => self.server.node.cluster_permissions(caller).await,
+            None => self.server.node.acl().cluster_permissions(caller).await,
         }
     }
 
@@ -258,7 +258,7 @@ impl Call {
         build: impl FnOnce() -> T + Send + 'static,
     ) -> Result<reply::Outcome, Refused> {
         let pretty = self.pretty();
-        let mut reply = reply::json(self.server.node.offload(move || encode::json(&build(), pretty)).await?);
+        let mut reply = reply::json(self.server.node.workers().run(move || encode::json(&build(), pretty)).await?);
         reply.headers_mut().insert(reply::KNOWN_LEADER, reply::truth(freshness.known_leader));
         reply.headers_mut().insert(reply::LAST_CONTACT, freshness.last_contact_ms.into());
         Ok(reply::Outcome::Ready(reply))

@@ -96,7 +96,7 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
     };
     let is_read = head.method == Method::GET;
     let answered = Answered { started: Instant::now(), route, place, peer, is_read, common };
-    let held = server.node.account().open(peer);
+    let held = server.node.workers().account().open(peer);
     let mut call = Call { held, server: server.clone(), peer, head, body, rest_at, parameters: parameters.for_route() };
     // Over HTTP/2, thousands of large heads may be waiting for their bodies.
     if let Err(error) = call.charge(head_memory_bytes(&call.head)).await {
@@ -122,7 +122,7 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
 /// Checks the permissions that nobody checks later. All others are checked where the request is carried out.
 async fn check_own_permission(call: &Call, route: &Route, place: usize) -> Result<(), Refused> {
     let node = &call.server.node;
-    if route.is_about_acls && node.acl().is_none() {
+    if route.is_about_acls && node.acl().config().is_none() {
         return Err(Refusal::AclsDisabled.into());
     }
     // Boxed, so that other requests don't pay for the size of these futures.
@@ -130,7 +130,7 @@ async fn check_own_permission(call: &Call, route: &Route, place: usize) -> Resul
         Needs::Own(resource, access) => (Box::pin(call.permissions()).await?, resource, access),
         Needs::Cluster(resource, access) => match Box::pin(call.remote_permissions()).await? {
             Some(permissions) => (permissions, resource, access),
-            None => (Box::pin(node.cluster_permissions(&call.caller())).await?, resource, access),
+            None => (Box::pin(node.acl().cluster_permissions(&call.caller())).await?, resource, access),
         },
         Needs::Nothing | Needs::To(..) | Needs::Sees(_) => return Ok(()),
     };
@@ -404,7 +404,7 @@ impl CommonHeaders {
         let Some(bytes) = self.to_compress(&reply).filter(|bytes| bytes.len() >= gzip::LONG_BYTES).cloned() else {
             return self.compress(reply);
         };
-        match server.node.offload_always(move || gzip::compress(&bytes)).await {
+        match server.node.workers().run_always(move || gzip::compress(&bytes)).await {
             Some(compressed) => with_compressed(reply, server.large.count_written(compressed)),
             // The process is ending.
             None => reply,

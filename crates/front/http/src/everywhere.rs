@@ -41,7 +41,7 @@ pub(crate) async fn answer(call: Call, ask: Ask, form: Form) -> Outcome {
     let reply = async move {
         let gathered = gathered.await?;
         let node = server.node.clone();
-        node.offload(move || reply(&server, &gathered, form, consistency, pretty)).await?
+        node.workers().run(move || reply(&server, &gathered, form, consistency, pretty)).await?
     };
     let refusal = move |refused: Refused| refused.into_query_reply(form.extra_headers().shows_on_error);
     let reply = Box::pin(async move { reply.await.unwrap_or_else(refusal) });

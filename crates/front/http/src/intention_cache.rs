@@ -163,5 +163,5 @@ async fn ask(
 }
 
 async fn parse(node: &Handle, json: Arc<str>) -> Result<Arc<Rules>, Refusal> {
-    node.offload_if_long(json.len() > SHORT_BYTES_MAX, move || Arc::new(Rules::from_json(&json))).await
+    node.workers().run_if_long(json.len() > SHORT_BYTES_MAX, move || Arc::new(Rules::from_json(&json))).await
 }

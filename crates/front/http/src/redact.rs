@@ -41,8 +41,9 @@ pub(crate) trait Tokens {
 
 impl Tokens for Handle {
     fn own_secrets(&self) -> Vec<String> {
-        let tokens = AgentToken::ALL.into_iter().filter_map(|kind| self.tokens().get(kind).token().map(str::to_owned));
-        tokens.chain(self.acl().map(|acl| acl.initial_management.exposed.clone())).collect()
+        let tokens =
+            AgentToken::ALL.into_iter().filter_map(|kind| self.acl().tokens().get(kind).token().map(str::to_owned));
+        tokens.chain(self.acl().config().map(|acl| acl.initial_management.exposed.clone())).collect()
     }
 
     fn is_public(&self, id: Uuid) -> bool {
@@ -50,7 +51,7 @@ impl Tokens for Handle {
     }
 
     fn is_accessor(&self, id: Uuid) -> bool {
-        self.stored_token(id).is_some()
+        self.acl().stored_token(id).is_some()
     }
 }
 

@@ -101,7 +101,7 @@ impl Shared {
             requests: metrics.counter(REQUESTS),
             answers: RenderedAnswers::new(settings.answer_cache_bytes_max, &metrics),
             intentions: IntentionCache::default(),
-            large: LargeAnswers::new(node.account().clone()),
+            large: LargeAnswers::new(node.workers().account().clone()),
             catalog_log: CatalogLog::default(),
             auditor: local.as_ref().and_then(|local| local.hooks.audit.clone()).map(|sink| Auditor::new(&node, sink)),
             decoding: Permits::default(),

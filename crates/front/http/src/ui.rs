@@ -72,7 +72,7 @@ async fn find(server: &Shared, ui: &Ui, rest: &str) -> Result<Found, Refused> {
     let root = upwards(rest);
     let settings = settings(server, ui);
     let work = move || file_or_index(&files, &path).map(|file| file.map(|file| filled_in(file, &root, &settings)));
-    match server.node.offload(work).await? {
+    match server.node.workers().run(work).await? {
         Ok(found) => found.ok_or_else(|| Refused::not_found("The web UI has no such file.\n")),
         Err(error) => Err(Refused::internal(format!("A file in ui_config.dir can't be read: {error}\n"))),
     }
@@ -112,7 +112,7 @@ fn settings(server: &Shared, ui: &Ui) -> String {
         "Datacenter": server.node.datacenter(),
         "NodeName": server.settings.node_name,
         "Version": server.settings.quorate_version,
-        "ACLsEnabled": server.node.acl().is_some(),
+        "ACLsEnabled": server.node.acl().config().is_some(),
         "Domain": in_force.terms.dns.domain.trim_matches('.'),
         "DashboardURLTemplates": in_force.terms.dashboard_url_templates,
     });

@@ -13,7 +13,7 @@ async fn bounded(bytes_max: usize) -> Running {
 
 /// Waits until the memory held for clients is as expected.
 async fn holds(running: &Running, what: &str, is_so: impl Fn(usize) -> bool) {
-    until(what, || is_so(running.node.account().bytes())).await;
+    until(what, || is_so(running.node.workers().account().bytes())).await;
 }
 
 #[tokio::test]
@@ -76,12 +76,12 @@ async fn parked_queries_count_with_their_filters() {
     let mut waiting = Vec::new();
     let refused = loop {
         let number = waiting.len() as u32;
-        assert!(number < 100, "{} bytes are held", running.node.account().bytes());
-        let before = running.node.account().bytes();
+        assert!(number < 100, "{} bytes are held", running.node.workers().account().bytes());
+        let before = running.node.workers().account().bytes();
         let mut client = Client::connect(running.address).await;
         client.send(&ask(number), &[], b"").await;
         let answered = async {
-            while running.node.account().bytes() == before {
+            while running.node.workers().account().bytes() == before {
                 if let Ok(answer) = tokio::time::timeout(Duration::from_millis(1), client.answer(false)).await {
                     return Some(answer);
                 }
@@ -94,7 +94,7 @@ async fn parked_queries_count_with_their_filters() {
         }
     };
     assert_eq!(refused.status, "429 Too Many Requests", "{refused:?}");
-    assert!(!waiting.is_empty() && running.node.account().bytes() <= BYTES_MAX);
+    assert!(!waiting.is_empty() && running.node.workers().account().bytes() <= BYTES_MAX);
     drop(waiting);
     holds(&running, "after all waits", |bytes| bytes == 0).await;
 }
@@ -124,7 +124,7 @@ async fn the_long_answer_of_a_transaction_needs_room() {
     let running = bounded(4_000_000).await;
     let mut client = Client::connect(running.address).await;
     client.ask("PUT /v1/kv/a", &[b'x'; 400_000]).await;
-    let mut unread = running.node.account().open(Some(running.address.ip()));
+    let mut unread = running.node.workers().account().open(Some(running.address.ip()));
     unread.add(900_000).unwrap();
     let get = r#"{"KV":{"Verb":"get","Key":"a"}}"#;
     assert_eq!(client.ask("PUT /v1/txn", format!("[{get}]").as_bytes()).await.status, "429 Too Many Requests");
@@ -165,8 +165,11 @@ async fn an_interrupted_restore_leaves_nothing_behind() {
     }
     let archive = client.ask("GET /v1/snapshot", b"").await.body;
     let is_under_way = || {
-        let view =
-            running.node.view_now(&Caller::anonymous(), Consistency::STALE).expect("a stale view needs no leader");
+        let view = running
+            .node
+            .reads()
+            .view_now(&Caller::anonymous(), Consistency::STALE)
+            .expect("a stale view needs no leader");
         view.restore_under_way().is_some()
     };
     let mut restoring = Client::connect(running.address).await;

@@ -74,7 +74,7 @@ impl Enrolled {
         let renewed = node.clone();
         node.host().spawn(enrolment.keep(node.identities().clone(), due, move |grant| {
             if let Some(token) = grant.token.as_ref().filter(|_| takes_token) {
-                renewed.tokens().set(AgentToken::Agent, &token.exposed);
+                renewed.acl().tokens().set(AgentToken::Agent, &token.exposed);
             }
             if let Some(Err(error)) = https.as_ref().map(|https| https.reread()) {
                 error!(%error, "certificate reload failed; HTTPS is still served with the previous certificate");

@@ -93,7 +93,7 @@ impl<'a> Prepared<'a> {
         }
         let rules = watch::Sender::new(settings.api.rules.clone());
         let gateway: Arc<dyn FailoverGateway> = Arc::new(Gateway::new(failover.clone(), rules.subscribe()));
-        node.set_failover_gateway(Arc::downgrade(&gateway));
+        node.leader().set_gateway(Arc::downgrade(&gateway));
         for listener in listeners {
             if let Ok(address) = listener.local_addr() {
                 info!(%address, "serving the failover API");

@@ -65,7 +65,7 @@ pub(super) fn agent_settings(settings: &Settings, node: &Handle) -> AgentSetting
     let checks = &settings.checks;
     let defaults = AgentSettings::default();
     AgentSettings {
-        node: node.registration().node.clone(),
+        node: node.leader().registration().node.clone(),
         protected: OF_THE_SERVER.map(str::to_owned).into(),
         enable_script_checks: checks.enable_scripts,
         enable_local_script_checks: checks.enable_local_scripts,

@@ -339,7 +339,7 @@ impl Reloader {
         log.set_level(self.current.log.level);
         server.set_terms(terms(&self.current));
         node.set_request_limits(self.current.limits.requests);
-        node.set_registration(registration::of_agent(&self.current, node.status().id));
+        node.leader().set_registration(registration::of_agent(&self.current, node.status().id));
         agent.set_settings(local::agent_settings(&self.current, node));
         consul.reload(&self.current, &self.parts.node_tls);
         telemetry.send_replace(self.current.process.telemetry.clone());

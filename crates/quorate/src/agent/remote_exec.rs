@@ -89,7 +89,7 @@ impl RemoteExec {
     async fn read(&self, order: &Order) -> Result<Job, String> {
         for consistency in [Consistency::STALE, Consistency::Default] {
             let query = Query::Key(order.key(JOB).as_str().into());
-            let call = calls::read(query, consistency).by(self.node.agent_caller());
+            let call = calls::read(query, consistency).by(self.node.acl().agent_caller());
             let answered = self.node.call(call).await.map_err(|refusal| refusal.to_string())?;
             if let Some(entry) = answered.content().key().map_err(|refusal| refusal.to_string())? {
                 return quorate_json::from_slice(&entry.value)
@@ -195,7 +195,7 @@ impl Report<'_> {
         let verb = KeyVerb::Lock(KeyValue { value: value.into(), flags: 0 }, session);
         let key = self.order.key(&format!("{}/{key}", self.name));
         let operation = Operation::Key(KeyOperation { key: key.as_str().into(), verb });
-        match self.node.call(calls::commit(operation).by(self.node.agent_caller())).await {
+        match self.node.call(calls::commit(operation).by(self.node.acl().agent_caller())).await {
             Ok(Response::Flag(true)) => Ok(()),
             Ok(_) => Err("nobody waits for it any more".to_owned()),
             Err(refusal) => Err(refusal.to_string()),

@@ -86,7 +86,7 @@ impl Migrations for Consul {
     /// A caller without the permission is denied, as in any build.
     fn direct(&self, caller: Caller) -> BoxFuture<'_, Result<Box<dyn Migrator>, Refusal>> {
         Box::pin(async move {
-            self.0.cluster_permissions(&caller).await?.require(Resource::Acl, Access::Write, "")?;
+            self.0.acl().cluster_permissions(&caller).await?.require(Resource::Acl, Access::Write, "")?;
             Err(Refusal::Other(format!("a migration {NEEDED}")))
         })
     }

@@ -65,7 +65,7 @@ const WATCH_WAIT: Duration = Duration::from_secs(600);
 impl NodeCatalog {
     /// The holder of a token or, if that is empty, of the agent's token for a purpose.
     fn caller(&self, token: &Secret, purpose: AgentToken) -> Caller {
-        Caller::with_token(&token.exposed).or_else(|| self.0.tokens().for_use(purpose))
+        Caller::with_token(&token.exposed).or_else(|| self.0.acl().tokens().for_use(purpose))
     }
 
     async fn propose(&self, caller: Caller, operation: Operation) -> Outcome {
@@ -104,7 +104,7 @@ impl NodeCatalog {
     /// than gossip does.
     async fn require_unused_id(&self, name: &str) -> Result<(), String> {
         let query = Query::NodeChecks { node: self.0.id().to_string().into(), filter: Default::default() };
-        let answered = self.ask(self.0.agent_caller(), query, None).await?;
+        let answered = self.ask(self.0.acl().agent_caller(), query, None).await?;
         let checks = answered.content().checks().map_err(|refusal| refusal.to_string())?;
         let mut of_others = checks.iter().filter(|check| !check.node.eq_ignore_ascii_case(name));
         match of_others.find(|check| check.id == MEMBERSHIP_CHECK && check.status == CheckStatus::Passing) {
@@ -116,7 +116,7 @@ impl NodeCatalog {
     /// A node without its entries. No query names just one, so this lists them all.
     async fn node(&self, name: &str) -> Result<Option<Arc<Node>>, String> {
         let query = Query::Nodes { meta: Default::default(), filter: Default::default() };
-        let answered = self.ask(self.0.agent_caller(), query, None).await?;
+        let answered = self.ask(self.0.acl().agent_caller(), query, None).await?;
         let nodes = answered.content().nodes().map_err(|refusal| refusal.to_string())?;
         Ok(nodes.iter().find(|node| node.name.eq_ignore_ascii_case(name)).cloned())
     }
@@ -133,7 +133,7 @@ impl Catalog for NodeCatalog {
         let catalog = self.clone();
         let name = node.to_owned();
         Box::pin(async move {
-            let view = match catalog.entries(catalog.0.agent_caller(), &name).await {
+            let view = match catalog.entries(catalog.0.acl().agent_caller(), &name).await {
                 Ok((index, NodeEntries { node, services, checks })) => {
                     NodeView { index, node, services, checks, ..NodeView::default() }
                 }
@@ -157,7 +157,7 @@ impl Catalog for NodeCatalog {
             Step::Deregister(what) => Operation::Deregister(what.clone()),
         };
         let catalog = self.clone();
-        let agent = self.0.agent_caller();
+        let agent = self.0.acl().agent_caller();
         let caller = match writer {
             Writer::Agent => agent.clone(),
             Writer::Owner(token, source) => self.owner(token, *source),
@@ -178,7 +178,7 @@ impl Catalog for NodeCatalog {
         let wait = (seen > 0).then_some(Wait { seen, at_most: WATCH_WAIT });
         Box::pin(async move {
             loop {
-                let index = catalog.ask(catalog.0.agent_caller(), query.clone(), wait).await?.answer.index;
+                let index = catalog.ask(catalog.0.acl().agent_caller(), query.clone(), wait).await?.answer.index;
                 if index > seen {
                     return Ok(index);
                 }
@@ -195,7 +195,7 @@ impl Catalog for NodeCatalog {
             if catalog.0.uses_consul_servers() {
                 return Err("Consul's servers don't report restores".to_owned());
             }
-            Ok(catalog.ask(catalog.0.agent_caller(), query, wait).await?.answer.index)
+            Ok(catalog.ask(catalog.0.acl().agent_caller(), query, wait).await?.answer.index)
         })
     }
 
@@ -220,11 +220,11 @@ impl Catalog for NodeCatalog {
     fn permissions(&self, token: &Secret) -> BoxFuture<Result<Permissions, Refusal>> {
         let node = self.0.clone();
         let caller = self.caller(token, AgentToken::Default);
-        Box::pin(async move { node.permissions(&caller).await })
+        Box::pin(async move { node.acl().permissions(&caller).await })
     }
 
     fn token_changes(&self) -> Option<watch::Receiver<()>> {
-        Some(self.0.tokens().changes())
+        Some(self.0.acl().tokens().changes())
     }
 
     fn health(&self, alias: &Alias, token: &Secret) -> BoxFuture<Result<AliasView, String>> {

@@ -55,7 +55,7 @@ pub use quorate_consensus::{
 };
 
 pub use self::acl::limits::RequestLimits;
-pub use self::acl::{AclConfig, AgentToken, AgentTokens, DownPolicy, checked_template};
+pub use self::acl::{Acl, AclConfig, AgentToken, AgentTokens, DownPolicy, checked_template};
 pub use self::certificates::agent_ca::{Introducer, Issuing, Newcomer};
 pub use self::certificates::enrolment::{Credential, Enrolment, IssuedFiles, Renewal};
 pub use self::certificates::identities::{Identities, IdentityRequest, KnownRoots, Leaf};
@@ -63,16 +63,16 @@ pub use self::client::Subject;
 pub use self::federation::Gathered;
 pub use self::federation::wan::Wan;
 pub use self::federation::wan::member::WanConfig;
-pub use self::leader::{Controller, Duty, FailoverGateway, Leader};
+pub use self::leader::{Controller, Duty, FailoverGateway, Leader, LeaderState};
 pub use self::local::generations::Generations;
-pub use self::local::workers::{Permit, Permits};
+pub use self::local::workers::{Permit, Permits, Workers};
 pub use self::membership::identity::KeepCluster;
 pub use self::membership::pool::{CoordinateConfig, Discovery, EventReceiver, Joining, NotJoined, OwnService};
 pub use self::node::Asker;
 pub use self::node::config::{Config, READ_WAIT, ROTATION_SPREAD};
 pub use self::node::handle::Handle;
 pub use self::node::restore::{Restore, Restored, unusable};
-pub use self::reads::{Templates, View, WaitPermit};
+pub use self::reads::{Reads, Templates, View, WaitPermit};
 pub use self::routing::throttle::RequestRate;
 pub use self::routing::{Fault, Peers};
 #[cfg(feature = "sabotage")]

@@ -55,7 +55,7 @@ fn host() -> Host {
 }
 
 fn state(node: &Handle) -> View {
-    node.view_now(&Caller::anonymous(), Consistency::STALE).expect("a stale view needs no leader")
+    node.reads().view_now(&Caller::anonymous(), Consistency::STALE).expect("a stale view needs no leader")
 }
 
 async fn until(node: &Handle, what: &str, is_so: impl Fn(&View) -> bool) {
@@ -242,6 +242,6 @@ async fn the_only_server_drops_an_unfinished_restore_when_it_restarts() {
     node.propose(Operation::Restore(RestoreStep::Begin(NodeId::from_u128(7)))).await.unwrap();
     node.shutdown().await;
     let node = start().await;
-    node.view(&Caller::anonymous(), Consistency::Consistent).await.unwrap();
+    node.reads().view(&Caller::anonymous(), Consistency::Consistent).await.unwrap();
     until(&node, "the restore is gone", |state| state.restore_under_way().is_none()).await;
 }

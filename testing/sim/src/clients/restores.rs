@@ -64,7 +64,7 @@ async fn check_tokens(tokens: Restored, router: Router) {
     for node in router.directory.get() {
         for (caller, is_known) in [(back.clone(), true), (undone.clone(), false)] {
             let handle = node.handle.clone();
-            let rights = node.run(async move { handle.permissions(&caller).await }).await;
+            let rights = node.run(async move { handle.acl().permissions(&caller).await }).await;
             if rights.is_some_and(|rights| (rights == Err(Refusal::unknown_token())) == is_known) {
                 router.accounts.complain("tokens", format!("after a restore, a token is known: {}", !is_known));
             }
@@ -81,7 +81,7 @@ async fn change_acl(node: &Handle, request: AclRequest) -> Option<Option<AclEntr
 
 /// A new token, if the cluster has ACLs.
 async fn new_token(node: &Handle) -> Option<Option<Arc<Token>>> {
-    if node.acl().is_none() {
+    if node.acl().config().is_none() {
         return Some(None);
     }
     match change_acl(node, AclRequest::CreateToken(Arc::default(), 0)).await? {

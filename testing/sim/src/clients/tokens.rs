@@ -113,6 +113,7 @@ async fn accepting_agent(router: &mut Router, caller: &Caller) -> Option<NodeId>
     let node = router.pick()?;
     let handle = node.handle.clone();
     let caller = caller.clone();
-    let permissions = timeout(TIMEOUT, node.run(async move { handle.permissions(&caller).await })).await.ok()??.ok()?;
+    let permissions =
+        timeout(TIMEOUT, node.run(async move { handle.acl().permissions(&caller).await })).await.ok()??.ok()?;
     permissions.allows(Resource::Agent, Access::Read, "any").then_some(node.id)
 }

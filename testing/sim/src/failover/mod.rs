@@ -358,8 +358,11 @@ impl Run {
 
     /// The primary according to the server with the newest state.
     fn published(&self) -> Option<usize> {
-        let views =
-            self.cluster.machines.iter().filter_map(|it| it.node()?.view_now(&Caller::itself(), Consistency::STALE));
+        let views = self
+            .cluster
+            .machines
+            .iter()
+            .filter_map(|it| it.node()?.reads().view_now(&Caller::itself(), Consistency::STALE));
         // The others may be behind one that has died.
         let view = views.max_by_key(|view| view.index()).filter(|view| view.index() >= self.newest.get())?;
         self.newest.set(view.index());

@@ -68,7 +68,7 @@ impl Clients {
     /// Without token replication, only a token that a server has seen works during an outage.
     pub(super) async fn warm_up(&self, world: &World) -> Result<(), Violation> {
         for node in world.machines_in(world.calm).filter_map(|machine| machine.node()) {
-            node.permissions(&management()).await.map_err(|refusal| violation("start", refusal))?;
+            node.acl().permissions(&management()).await.map_err(|refusal| violation("start", refusal))?;
         }
         Ok(())
     }

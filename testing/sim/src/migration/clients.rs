@@ -56,7 +56,7 @@ fn found(key: &str, reply: &Reply) -> Result<Index, Violation> {
 impl<'a> Clients<'a> {
     /// Takes the lock at Consul's servers, for the first agent.
     pub(super) fn new(world: &'a World, is_strict: bool) -> Self {
-        let registration = world.node(0).expect("it never stops").registration();
+        let registration = world.node(0).expect("it never stops").leader().registration();
         let session = Session {
             id: SESSION,
             name: String::new(),

@@ -70,7 +70,7 @@ impl Migrator {
             Err(Refusal::AclsDisabled) => None,
             Err(error) => return Err(format!("{name} did not report its ACL settings: {error}")),
         };
-        let here = self.node.acl().map(|config| config.default_policy == DefaultPolicy::Allow);
+        let here = self.node.acl().config().map(|config| config.default_policy == DefaultPolicy::Allow);
         if here == there {
             return Ok(());
         }

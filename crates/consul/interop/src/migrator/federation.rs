@@ -50,6 +50,6 @@ impl Migrator {
     }
 
     fn acl_source(&self) -> Option<String> {
-        self.node.acl().map(|_| self.node.primary_datacenter()).filter(|primary| self.node.is_remote(primary))
+        self.node.acl().config().map(|_| self.node.primary_datacenter()).filter(|primary| self.node.is_remote(primary))
     }
 }

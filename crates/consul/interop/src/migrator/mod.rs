@@ -49,7 +49,7 @@ impl Migrations for Context {
     /// The caller needs `acl:write`, as for any snapshot, and `operator:write`.
     fn direct(&self, caller: Caller) -> BoxFuture<'_, Result<Box<dyn extension::Migrator>, Refusal>> {
         Box::pin(async move {
-            let permissions = self.node.cluster_permissions(&caller).await?;
+            let permissions = self.node.acl().cluster_permissions(&caller).await?;
             permissions.require(Resource::Acl, Access::Write, "")?;
             permissions.require(Resource::Operator, Access::Write, "")?;
             let state = Internals::of(&self.node).store().published();

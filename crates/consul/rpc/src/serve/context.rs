@@ -269,9 +269,9 @@ impl Context {
             return Box::pin(std::future::ready(encode()));
         }
         Box::pin(async {
-            self.node().account().check_room()?;
+            self.node().workers().account().check_room()?;
             // The limit on calls bounds how many wait for a thread.
-            self.node().offload_always(encode).await.ok_or_else(Refusal::stopping)?
+            self.node().workers().run_always(encode).await.ok_or_else(Refusal::stopping)?
         })
     }
 

@@ -115,7 +115,7 @@ impl ConsulPeer {
 
     /// Opens a charge for long answers, in the node's account.
     pub(crate) fn charge(&self) -> Charge {
-        self.node.account().open(Some(self.address))
+        self.node.workers().account().open(Some(self.address))
     }
 
     /// Makes room for a call, until the returned value is dropped.

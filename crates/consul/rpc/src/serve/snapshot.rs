@@ -94,7 +94,7 @@ async fn check_restore(context: &Context) -> Result<(), Refusal> {
     let node = context.node();
     let caller = context.caller();
     let permissions = match (context.asker(), context.is_remote()) {
-        (Asker::Client(_) | Asker::Remote(_), false) => node.cluster_permissions(caller).await?,
+        (Asker::Client(_) | Asker::Remote(_), false) => node.acl().cluster_permissions(caller).await?,
         (Asker::Client(_), true) => node.permissions_in(context.datacenter(), caller).await?,
         (Asker::Remote(_) | Asker::Removed | Asker::Server, _) => return Err(Refusal::NoPath),
     };

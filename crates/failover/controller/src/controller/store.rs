@@ -120,7 +120,7 @@ impl Controller {
         self.commit(DocumentChange { since, documents, steps }, key_steps).await?;
         self.memory().registry = new;
         self.0.key_changes.send_replace(());
-        let after = self.node().view_now(&Caller::itself(), Consistency::STALE);
+        let after = self.node().reads().view_now(&Caller::itself(), Consistency::STALE);
         *stored = after.filter(|after| after.restored() == state.restored()).map(|after| after.documents_changed());
         Ok(())
     }
@@ -151,7 +151,7 @@ impl Controller {
 }
 
 async fn view(node: &Handle, consistency: Consistency) -> Result<View, Error> {
-    node.view(&Caller::itself(), consistency).await.map_err(Error::cluster)
+    node.reads().view(&Caller::itself(), consistency).await.map_err(Error::cluster)
 }
 
 fn read(state: &State) -> Result<Registry, Error> {

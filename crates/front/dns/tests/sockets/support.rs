@@ -52,8 +52,11 @@ pub(crate) fn start_on(address: IpAddr, settings: Settings) -> Running {
             host.disk.create_directory("/".as_ref()).unwrap();
             let node = Handle::start_alone(config(registry), Vec::new(), host.clone()).await.unwrap();
             // Until then, prepared queries are refused.
-            let is_current =
-                || node.view_now(&Caller::itself(), Consistency::STALE).is_some_and(|it| it.format() == FORMAT_NEWEST);
+            let is_current = || {
+                node.reads()
+                    .view_now(&Caller::itself(), Consistency::STALE)
+                    .is_some_and(|it| it.format() == FORMAT_NEWEST)
+            };
             while !is_current() {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }

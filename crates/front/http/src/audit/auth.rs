@@ -63,12 +63,12 @@ impl Identities {
 
     /// `None` without ACLs, and for a token that is unknown or can't be confirmed.
     pub(super) async fn of(self: &Arc<Self>, caller: &Caller) -> Option<Auth> {
-        self.node.acl()?;
-        if caller.token().is_some() && self.node.tokens().get(AgentToken::Recovery) == *caller {
+        self.node.acl().config()?;
+        if caller.token().is_some() && self.node.acl().tokens().get(AgentToken::Recovery) == *caller {
             return Some(Auth::bare(format!("agent-recovery:{}", self.node.name())));
         }
-        let accessor = self.node.permissions(caller).await.ok()?.accessor()?;
-        match self.node.stored_token(accessor) {
+        let accessor = self.node.acl().permissions(caller).await.ok()?.accessor()?;
+        match self.node.acl().stored_token(accessor) {
             Some(token) => Some(Auth::of(&token)),
             None => Some(self.cached(caller, accessor).await),
         }

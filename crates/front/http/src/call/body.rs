@@ -60,7 +60,7 @@ impl Call {
         }
         // Not the agent's default token, which everybody has.
         let caller = Caller::with_token(&self.token());
-        self.server.node.charge(&caller, &mut self.held, bytes).await
+        self.server.node.acl().charge(&caller, &mut self.held, bytes).await
     }
 
     /// Reads a JSON body, up to the limit for those.

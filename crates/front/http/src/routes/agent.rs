@@ -43,7 +43,7 @@ pub(super) async fn agent_self(call: Call) -> Result<Outcome, Refused> {
 
 /// The metadata of this node, as registered in the catalog.
 fn own_meta(call: &Call) -> Texts {
-    let meta = call.server.node.registration().node.meta.clone();
+    let meta = call.server.node.leader().registration().node.meta.clone();
     meta.into_iter().map(|(key, value)| (key.into(), value.into())).collect()
 }
 
@@ -56,7 +56,7 @@ fn debug_config(
     let settings = &call.server.settings;
     let datacenter = call.server.node.datacenter();
     let entries = [
-        ("ACLsEnabled", json!(call.server.node.acl().is_some())),
+        ("ACLsEnabled", json!(call.server.node.acl().config().is_some())),
         ("AdvertiseAddrLAN", json!(settings.advertise_address)),
         ("Datacenter", json!(datacenter)),
         ("DataDir", json!(settings.data_directory)),

@@ -49,7 +49,7 @@ pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     .await?;
     let agent = agent(&call).await?;
     let (entries, is_filtered) =
-        call.server.node.offload_if_long(agent.is_long_to_filter(), move || agent.checks()).await?;
+        call.server.node.workers().run_if_long(agent.is_long_to_filter(), move || agent.checks()).await?;
     let is_long = filtering.may_be_slow || is_long(entries.checks.values().map(text_bytes));
     own_answer(&call, is_long, is_filtered, move |server, pretty| {
         let mut passing = BTreeMap::new();

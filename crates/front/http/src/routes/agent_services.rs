@@ -64,7 +64,7 @@ pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     let mut filtering = Filtering::of(&call, &CATALOG_NODE, Refused::from).await?;
     let agent = agent(&call).await?;
     let (services, is_filtered) =
-        call.server.node.offload_if_long(agent.is_long_to_filter(), move || agent.services()).await?;
+        call.server.node.workers().run_if_long(agent.is_long_to_filter(), move || agent.services()).await?;
     let is_long = filtering.may_be_slow || is_long(services.values().map(|entry| bytes_of(&entry.service)));
     own_answer(&call, is_long, is_filtered, move |server, pretty| {
         let mut passing = BTreeMap::new();
@@ -167,7 +167,7 @@ pub(super) async fn deregister(call: Call) -> Result<Outcome, Refused> {
 /// `?must-exist`. Otherwise Consul answered 200 up to 1.10, and programs of that time fail on a 404, while newer ones
 /// take either answer for "it is gone".
 pub(super) fn deregistered(call: &Call, outcome: Result<(), AgentError>) -> Result<Outcome, Refused> {
-    let must_exist = call.server.node.acl().is_some() || call.parameters.has("must-exist");
+    let must_exist = call.server.node.acl().config().is_some() || call.parameters.has("must-exist");
     match outcome {
         Err(AgentError::UnknownService(id) | AgentError::UnknownCheck(id)) if !must_exist && !id.is_empty() => {
             tracing::warn!(id, "nothing to deregister: this agent has no service or check with this ID");

@@ -68,7 +68,7 @@ async fn agent(call: &Call) -> Result<Texts, Refused> {
                     |kind: &str| checks.values().filter(|entry| entry.definition.check.kind() == kind).count();
                 [of_kind("script"), of_kind("ttl"), checks.len(), services]
             };
-            call.server.node.offload_if_long(is_long, count).await?
+            call.server.node.workers().run_if_long(is_long, count).await?
         }
     };
     Ok(part([
@@ -97,7 +97,7 @@ fn runtime() -> Texts {
 }
 
 fn acl(call: &Call) -> String {
-    if call.server.node.acl().is_some() { "enabled" } else { "disabled" }.to_owned()
+    if call.server.node.acl().config().is_some() { "enabled" } else { "disabled" }.to_owned()
 }
 
 fn server(call: &Call, status: &Status, is_first: bool, datacenters: usize) -> Texts {

@@ -30,7 +30,7 @@ async fn visibility(call: &Call) -> Result<Visibility, Refusal> {
     if !call.server.settings.serves_dns {
         return Ok(Visibility::Off);
     }
-    match call.permissions_at_servers(&call.server.node.tokens().for_use(AgentToken::Dns)).await {
+    match call.permissions_at_servers(&call.server.node.acl().tokens().for_use(AgentToken::Dns)).await {
         Err(Refusal::Denied(_)) => Ok(Visibility::TokenRefused),
         permissions => permissions.map(Visibility::Permitted),
     }

@@ -31,7 +31,7 @@ impl Filtering {
         let filter = match Filter::may_have_patterns(text) {
             true => {
                 let text = text.to_owned();
-                call.server.node.offload(move || Filter::parse(&text, schema)).await?
+                call.server.node.workers().run(move || Filter::parse(&text, schema)).await?
             }
             false => Filter::parse(text, schema),
         };
@@ -74,7 +74,7 @@ pub(super) async fn produce<T: Send + 'static>(
 ) -> Result<T, Refused> {
     let server = call.server.clone();
     let pretty = call.pretty();
-    call.server.node.offload_if_long(is_long, move || make(&server, pretty)).await?
+    call.server.node.workers().run_if_long(is_long, move || make(&server, pretty)).await?
 }
 
 /// Answers with a JSON list, encoded on a different thread if it is long. A header says whether ACLs hid any entries.

@@ -70,7 +70,8 @@ async fn checked(call: &Call, sent: api::PreparedQuery, id: Uuid) -> Result<Box<
         return Ok(query);
     }
     let node = call.server.node.clone();
-    let tried = call.server.node.offload(move || node.templates().check_new(&query).map(|()| query)).await?;
+    let tried =
+        call.server.node.workers().run(move || node.reads().templates().check_new(&query).map(|()| query)).await?;
     tried.map_err(|reason| Refused::internal(format!("raft apply failed: failed compiling template: {reason}")))
 }
 

@@ -50,7 +50,7 @@ pub(super) async fn configuration(call: Call) -> Result<Outcome, Refused> {
     let options = call.options()?;
     match call.remote_permissions().await? {
         Some(permissions) => permissions.require(Resource::Operator, Access::Read, "")?,
-        None => call.server.node.require_operator_read(&call.caller(), options.consistency).await?,
+        None => call.server.node.acl().require_operator_read(&call.caller(), options.consistency).await?,
     }
     let status = cluster_status(&call, options.consistency).await?;
     let health = health(&call, options.consistency).await;

@@ -61,11 +61,11 @@ fn decode(body: &[u8], terms: &Terms) -> Result<Txn, Refused> {
 async fn send(call: &mut Call, answer: TxnAnswer, reads_only: bool) -> Result<Outcome, Refused> {
     let is_long = answer.is_long();
     // The results count while they wait for a permit.
-    let _waiting = call.server.node.account().count(size_of_val(answer.results()));
+    let _waiting = call.server.node.workers().account().count(size_of_val(answer.results()));
     if is_long {
         // The body is gone. Its place goes to the answer, in which values are in base64. That of a write may exceed
         // its client's share, but not the total.
-        call.held = call.server.node.account().open(call.peer.filter(|_| reads_only));
+        call.held = call.server.node.workers().account().open(call.peer.filter(|_| reads_only));
         let bytes = answer.bytes() / 3 * 4;
         if reads_only { call.held.add(bytes)? } else { wait_for_room(call, bytes).await? }
     }
@@ -83,10 +83,10 @@ async fn send(call: &mut Call, answer: TxnAnswer, reads_only: bool) -> Result<Ou
     let node = &call.server.node;
     Ok(Outcome::Ready(match (is_long, reads_only) {
         (false, _) => encode(),
-        (true, true) => node.offload(encode).await?,
+        (true, true) => node.workers().run(encode).await?,
         // The result of a write is always reported: a refusal would look as if it had not taken place.
         (true, false) => {
-            node.offload_always(encode).await.ok_or_else(|| Refused::internal("the server is stopping"))?
+            node.workers().run_always(encode).await.ok_or_else(|| Refused::internal("the server is stopping"))?
         }
     }))
 }

@@ -61,7 +61,7 @@ async fn upgrade(call: &Call, consistency: Consistency) -> Result<Upgrade, Refus
 
 pub(super) async fn status(call: Call) -> Result<Outcome, Refused> {
     let consistency = call.options()?.consistency;
-    call.server.node.require_operator_read(&call.caller(), consistency).await?;
+    call.server.node.acl().require_operator_read(&call.caller(), consistency).await?;
     Ok(Outcome::Ready(call.json(&view(&upgrade(&call, consistency).await?))))
 }
 

@@ -35,7 +35,7 @@ pub(crate) struct Running {
 impl Running {
     /// The index of the node's state.
     pub(crate) fn index(&self) -> u64 {
-        self.node.view_now(&Caller::anonymous(), Consistency::STALE).unwrap().index()
+        self.node.reads().view_now(&Caller::anonymous(), Consistency::STALE).unwrap().index()
     }
 }
 
@@ -146,7 +146,7 @@ pub(crate) async fn start_on_host(settings: Settings, terms: Terms, account_byte
         view.check("n1", "serfHealth").is_some() && view.format() == FORMAT_NEWEST && view.autopilot().is_some()
     };
     let registered = async {
-        while !node.view_now(&Caller::anonymous(), Consistency::STALE).is_some_and(is_ready) {
+        while !node.reads().view_now(&Caller::anonymous(), Consistency::STALE).is_some_and(is_ready) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use quorate_consensus::BoxFuture;
 use quorate_protocol::{
     ACLS_TAG, Access, Bearer, Caller, Consistency, DefaultPolicy, Held, Holder, Permissions, Query, Refusal, Reply,
     Request, Resource, StatusFreshness, Waiting, calls,
@@ -74,30 +75,37 @@ impl Acl {
 
     /// The permissions of a caller for what concerns the whole cluster. On a client agent the servers decide, whatever
     /// its own configuration says about ACLs.
-    pub(crate) async fn cluster_permissions(self: &Arc<Self>, caller: &Caller) -> Result<Permissions, Refusal> {
-        if self.role.is_server() {
-            return self.permissions(caller).await;
-        }
-        self.find_server().await?;
-        self.permissions_by_servers(caller).await
+    pub fn cluster_permissions<'a>(
+        self: &'a Arc<Self>,
+        caller: &'a Caller,
+    ) -> BoxFuture<'a, Result<Permissions, Refusal>> {
+        Box::pin(async move {
+            if self.role.is_server() {
+                return self.permissions(caller).await;
+            }
+            self.find_server().await?;
+            self.permissions_by_servers(caller).await
+        })
     }
 
     /// Requires `operator:read` in the same way, on a state of this consistency. With a stale one that works without a
     /// leader, which is when operators need it most.
-    pub(crate) async fn require_operator_read(
-        self: &Arc<Self>,
-        caller: &Caller,
+    pub fn require_operator_read<'a>(
+        self: &'a Arc<Self>,
+        caller: &'a Caller,
         consistency: Consistency,
-    ) -> Result<(), Refusal> {
-        if self.role.is_server() {
-            return self.permissions(caller).await?.require(Resource::Operator, Access::Read, "");
-        }
-        self.find_server().await?;
-        if self.is_cluster_closed() {
-            // This query needs just that permission, and servers of all releases know it.
-            self.role.router().call(calls::read(Query::Autopilot, consistency).by(caller.clone())).await?;
-        }
-        Ok(())
+    ) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(async move {
+            if self.role.is_server() {
+                return self.permissions(caller).await?.require(Resource::Operator, Access::Read, "");
+            }
+            self.find_server().await?;
+            if self.is_cluster_closed() {
+                // This query needs just that permission, and servers of all releases know it.
+                self.role.router().call(calls::read(Query::Autopilot, consistency).by(caller.clone())).await?;
+            }
+            Ok(())
+        })
     }
 
     /// Waits until this client agent has found a server. Before that, it can't know whether they enforce ACLs.

@@ -31,6 +31,7 @@ use std::sync::Arc;
 
 use quorate_auth::{Methods, Web};
 use quorate_gossip::Gossip;
+use quorate_protocol::Caller;
 
 use self::cache::Cache;
 pub use self::config::{AclConfig, DownPolicy};
@@ -49,7 +50,7 @@ use crate::routing::link::LinkTable;
 use crate::store::Store;
 
 /// Finds out who may do what.
-pub(crate) struct Acl {
+pub struct Acl {
     local: Arc<Local>,
     store: Arc<Store>,
     workers: Arc<Workers>,
@@ -93,8 +94,23 @@ impl Acl {
     }
 
     /// How ACLs are enforced; `None` if they are off.
-    pub(crate) fn config(&self) -> Option<&AclConfig> {
+    pub fn config(&self) -> Option<&AclConfig> {
         self.config.as_ref()
+    }
+
+    /// The agent's own tokens.
+    pub fn tokens(&self) -> &AgentTokens {
+        &self.tokens
+    }
+
+    /// The caller for what the agent does on its own behalf.
+    pub fn agent_caller(&self) -> Caller {
+        self.tokens().for_use(AgentToken::Agent)
+    }
+
+    /// A token in this server's state, for the audit log. No permission is checked, so it must not reach a client.
+    pub fn stored_token(&self, accessor: uuid::Uuid) -> Option<Arc<quorate_state::Token>> {
+        self.store.published().token(accessor).cloned()
     }
 
     /// How long this node's own lookups wait for a leader.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::account::{Charge, NoRoom};
+use quorate_consensus::BoxFuture;
 use quorate_protocol::{
     Access, Bearer, Caller, Consistency, DefaultPolicy, Held, Holder, Permissions, ReadError, Refusal, Resource,
 };
@@ -25,11 +26,13 @@ type Known = Option<Result<Permissions, Refusal>>;
 
 impl Acl {
     /// The permissions of a caller, for what this agent decides itself. They may be as old as the TTL allows.
-    pub(crate) async fn permissions(self: &Arc<Self>, caller: &Caller) -> Result<Permissions, Refusal> {
-        if self.distrusts_its_state() && !caller.is_itself() && !self.is_recovery_token(caller) {
-            return self.unless_expired(caller, self.without_rules(DefaultPolicy::Deny));
-        }
-        self.unless_rehearsed(self.last_known_permissions(caller).await?).await
+    pub fn permissions<'a>(self: &'a Arc<Self>, caller: &'a Caller) -> BoxFuture<'a, Result<Permissions, Refusal>> {
+        Box::pin(async move {
+            if self.distrusts_its_state() && !caller.is_itself() && !self.is_recovery_token(caller) {
+                return self.unless_expired(caller, self.without_rules(DefaultPolicy::Deny));
+            }
+            self.unless_rehearsed(self.last_known_permissions(caller).await?).await
+        })
     }
 
     /// The caller's last known permissions, even on a server that [distrusts its state](Self::distrusts_its_state).
@@ -87,23 +90,25 @@ impl Acl {
     }
 
     /// Charges a caller for a request whose permissions have not been checked yet.
-    pub(crate) async fn charge(
-        self: &Arc<Self>,
-        caller: &Caller,
-        held: &mut Charge,
+    pub fn charge<'a>(
+        self: &'a Arc<Self>,
+        caller: &'a Caller,
+        held: &'a mut Charge,
         bytes: usize,
-    ) -> Result<(), NoRoom> {
-        if self.knows_token_of(caller) {
-            return held.add(bytes);
-        }
-        let Err(no_room) = held.add_anonymous(bytes) else { return Ok(()) };
-        if caller.token().is_none() {
-            return Err(no_room);
-        }
-        // Only now is the token worth a lookup. The bytes count while that lasts.
-        held.add(bytes)?;
-        let is_valid = self.permissions(caller).await.is_ok_and(|permissions| !permissions.is_anonymous());
-        if is_valid { Ok(()) } else { Err(no_room) }
+    ) -> BoxFuture<'a, Result<(), NoRoom>> {
+        Box::pin(async move {
+            if self.knows_token_of(caller) {
+                return held.add(bytes);
+            }
+            let Err(no_room) = held.add_anonymous(bytes) else { return Ok(()) };
+            if caller.token().is_none() {
+                return Err(no_room);
+            }
+            // Only now is the token worth a lookup. The bytes count while that lasts.
+            held.add(bytes)?;
+            let is_valid = self.permissions(caller).await.is_ok_and(|permissions| !permissions.is_anonymous());
+            if is_valid { Ok(()) } else { Err(no_room) }
+        })
     }
 
     /// The permissions of a caller on a server whose state is known to be fresh enough. `down_policy` has no say: it
@@ -143,28 +148,31 @@ impl Acl {
     }
 
     /// Waits until a caller no longer has a permission, for requests that last. Returns the refusal.
-    pub(crate) async fn permission_lost(
-        self: &Arc<Self>,
-        caller: &Caller,
+    pub fn permission_lost<'a>(
+        self: &'a Arc<Self>,
+        caller: &'a Caller,
         resource: Resource,
         access: Access,
-        name: &str,
-    ) -> Refusal {
-        loop {
-            let permissions = match self.permissions(caller).await {
-                Ok(permissions) => permissions,
-                Err(refusal) => return refusal,
-            };
-            // Watching comes first, so that a change after the second look is not missed.
-            let mut watch = self.watch_permissions(&permissions);
-            if let Err(refusal) = self.permissions(caller).await.and_then(|now| now.require(resource, access, name)) {
-                return refusal;
+        name: &'a str,
+    ) -> BoxFuture<'a, Refusal> {
+        Box::pin(async move {
+            loop {
+                let permissions = match self.permissions(caller).await {
+                    Ok(permissions) => permissions,
+                    Err(refusal) => return refusal,
+                };
+                // Watching comes first, so that a change after the second look is not missed.
+                let mut watch = self.watch_permissions(&permissions);
+                if let Err(refusal) = self.permissions(caller).await.and_then(|now| now.require(resource, access, name))
+                {
+                    return refusal;
+                }
+                tokio::select! {
+                    Some(_) = async { Some(watch.as_mut()?.changed().await) } => {}
+                    () = self.time_to_look_again() => {}
+                }
             }
-            tokio::select! {
-                Some(_) = async { Some(watch.as_mut()?.changed().await) } => {}
-                () = self.time_to_look_again() => {}
-            }
-        }
+        })
     }
 
     fn watch_permissions(&self, permissions: &Permissions) -> Option<Watch> {

@@ -33,7 +33,9 @@ pub trait FailoverGateway: Send + Sync + 'static {
 }
 
 impl LeaderState {
-    pub(crate) fn set_gateway(&self, gateway: Weak<dyn FailoverGateway>) {
+    /// Sets what answers [`Body::Failover`](quorate_protocol::Body::Failover) on this server.
+    /// Call this once. The reference is weak, because a gateway holds its node.
+    pub fn set_gateway(&self, gateway: Weak<dyn FailoverGateway>) {
         self.gateway.get_or_init(|| gateway);
     }
 
@@ -49,8 +51,8 @@ impl LeaderState {
         Ok(gateway.upgrade().ok_or_else(Refusal::stopping)?.answer(accessor, access, message).await)
     }
 
-    /// The reference is weak, because a controller holds its node.
-    pub(crate) fn set_controller(&self, controller: Weak<dyn Controller>) {
+    /// Sets what answers while this server leads. The reference is weak, because a controller holds its node.
+    pub fn set_controller(&self, controller: Weak<dyn Controller>) {
         *self.controller.lock().or_abort() = Some(controller);
     }
 

@@ -26,7 +26,7 @@ use crate::routing::LeaderWait;
 use crate::store::Store;
 
 /// What a node keeps for the times when it leads.
-pub(crate) struct LeaderState {
+pub struct LeaderState {
     local: Arc<Local>,
     store: Arc<Store>,
     role: Role,
@@ -70,12 +70,12 @@ impl LeaderState {
     }
 
     /// What the server registers about itself when it leads.
-    pub(crate) fn registration(&self) -> Arc<Registration> {
+    pub fn registration(&self) -> Arc<Registration> {
         self.registration.borrow().clone()
     }
 
     /// Changes what the server registers about itself. The node's name and id can't change.
-    pub(crate) fn set_registration(&self, registration: Registration) {
+    pub fn set_registration(&self, registration: Registration) {
         self.registration.send_if_modified(|current| {
             let is_new = **current != registration;
             if is_new {

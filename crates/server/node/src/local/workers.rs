@@ -16,7 +16,7 @@ const AT_ONCE: usize = 4;
 const WAITING_MAX: usize = 1_024;
 
 /// Runs expensive work on other threads, so that it delays no heartbeat.
-pub(crate) struct Workers {
+pub struct Workers {
     host: Host,
     permits: Permits,
     account: Arc<Account>,
@@ -28,7 +28,7 @@ impl Workers {
     }
 
     /// The memory that this node holds on behalf of clients.
-    pub(crate) fn account(&self) -> &Arc<Account> {
+    pub fn account(&self) -> &Arc<Account> {
         &self.account
     }
 
@@ -36,7 +36,7 @@ impl Workers {
     /// for one, or if there is no memory left for the result.
     ///
     /// The future is boxed, so that the many requests that don't need it don't pay for its size.
-    pub(crate) fn run<T: Send + 'static>(
+    pub fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> BoxFuture<'_, Result<T, Refusal>> {
@@ -48,7 +48,7 @@ impl Workers {
     }
 
     /// Does work for a request: like [`Self::run`] if it takes a long time, otherwise inline.
-    pub(crate) async fn run_if_long<T: Send + 'static>(
+    pub async fn run_if_long<T: Send + 'static>(
         &self,
         is_long: bool,
         work: impl FnOnce() -> T + Send + 'static,
@@ -57,10 +57,7 @@ impl Workers {
     }
 
     /// Runs work that can't be refused, and is bounded elsewhere, on another thread. `None` if the process is ending.
-    pub(crate) fn run_always<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> BoxFuture<'_, Option<T>> {
+    pub fn run_always<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> BoxFuture<'_, Option<T>> {
         Box::pin(async move {
             let permit = self.permits.wait().await;
             self.host.offload(permit.during(work)).await

@@ -38,8 +38,8 @@ use crate::role::Role;
 use crate::routing::LeaderWait;
 use crate::store::Store;
 
-/// See the module's description.
-pub(crate) struct Reads {
+/// Answers queries, and gives DNS its views of the state.
+pub struct Reads {
     local: Arc<Local>,
     store: Arc<Store>,
     workers: Arc<Workers>,
@@ -53,6 +53,11 @@ pub(crate) struct Reads {
 }
 
 impl Reads {
+    /// Checks and fills in the templates of prepared queries.
+    pub fn templates(&self) -> &Templates {
+        &self.templates
+    }
+
     pub(crate) fn new(
         (local, store, workers): (Arc<Local>, Arc<Store>, Arc<Workers>),
         role: Role,

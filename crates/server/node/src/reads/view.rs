@@ -2,7 +2,7 @@
 //!
 //! A view follows the rules for an answer: it must be fresh enough, and whoever reads it must leave out what
 //! its [ACL filter](View::acl_filter) hides. A server's view is its whole state. A client agent's has only what it
-//! knows of certain subjects; the others must be [added](crate::Handle::complete) first. An outdated server's view
+//! knows of certain subjects; the others must be [added](Reads::complete) first. An outdated server's view
 //! knows no subject, and the leader adds them.
 
 use std::net::IpAddr;
@@ -10,6 +10,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_consensus::BoxFuture;
 use quorate_protocol::{Caller, Consistency, Freshness, Permissions, ReadError, Refusal, calls};
 use quorate_state::{Index, State};
 use tokio::time::Instant;
@@ -127,7 +128,7 @@ impl Deref for View {
 impl Reads {
     /// The view for a caller, or `None` if confirming freshness would require waiting. If confirming the token would,
     /// the view knows no subject. Costs well under a microsecond.
-    pub(crate) fn view_now(&self, caller: &Caller, consistency: Consistency) -> Option<View> {
+    pub fn view_now(&self, caller: &Caller, consistency: Consistency) -> Option<View> {
         if self.acl.distrusts_its_state() {
             return None;
         }
@@ -157,44 +158,58 @@ impl Reads {
     }
 
     /// Returns a view, after waiting until the state is fresh enough and the token has been looked up.
-    pub(crate) async fn view(&self, caller: &Caller, consistency: Consistency) -> Result<View, Refusal> {
-        // Denying everything would make an empty view, and that says that nothing exists. The leader has to confirm it.
-        let consistency = if self.acl.distrusts_its_state() { Consistency::Default } else { consistency };
-        if let Some(view) = self.view_with(caller, self.acl.last_known_permissions(caller).await.ok(), consistency) {
-            return Ok(view);
-        }
-        let router = self.role.router();
-        let wait = self.role.router().timeouts().leader_wait;
-        let deadline = router.deadline(Instant::now(), wait);
-        loop {
-            match self.role.ready(consistency, wait).await {
-                Ok(freshness) => {
-                    self.store.check_has_data()?;
-                    return Ok(self.view_of(caller, self.acl.permissions_in_state(caller).await.ok(), freshness, None));
-                }
-                // Only this server's own state will do, so it has to catch up.
-                Err(ReadError::NotLeader { .. }) if Instant::now() < deadline => next_try(deadline).await,
-                Err(error) => return Err(error.into()),
+    pub fn view<'a>(&'a self, caller: &'a Caller, consistency: Consistency) -> BoxFuture<'a, Result<View, Refusal>> {
+        Box::pin(async move {
+            // Denying everything would make an empty view, and that says that nothing exists. The leader has to confirm it.
+            let consistency = if self.acl.distrusts_its_state() { Consistency::Default } else { consistency };
+            if let Some(view) = self.view_with(caller, self.acl.last_known_permissions(caller).await.ok(), consistency)
+            {
+                return Ok(view);
             }
-        }
+            let router = self.role.router();
+            let wait = self.role.router().timeouts().leader_wait;
+            let deadline = router.deadline(Instant::now(), wait);
+            loop {
+                match self.role.ready(consistency, wait).await {
+                    Ok(freshness) => {
+                        self.store.check_has_data()?;
+                        return Ok(self.view_of(
+                            caller,
+                            self.acl.permissions_in_state(caller).await.ok(),
+                            freshness,
+                            None,
+                        ));
+                    }
+                    // Only this server's own state will do, so it has to catch up.
+                    Err(ReadError::NotLeader { .. }) if Instant::now() < deadline => next_try(deadline).await,
+                    Err(error) => return Err(error.into()),
+                }
+            }
+        })
     }
 
     /// Like [`view`](Self::view), but an outdated server doesn't wait until it has caught up.
-    pub(crate) async fn subject_view(&self, caller: &Caller, consistency: Consistency) -> Result<View, Refusal> {
-        const LOOK: Duration = Duration::from_millis(50);
-        let relayed = async {
-            loop {
-                match self.relayed_view(caller) {
-                    Some(view) => return view,
-                    None => tokio::time::sleep(LOOK).await,
+    pub fn subject_view<'a>(
+        &'a self,
+        caller: &'a Caller,
+        consistency: Consistency,
+    ) -> BoxFuture<'a, Result<View, Refusal>> {
+        Box::pin(async move {
+            const LOOK: Duration = Duration::from_millis(50);
+            let relayed = async {
+                loop {
+                    match self.relayed_view(caller) {
+                        Some(view) => return view,
+                        None => tokio::time::sleep(LOOK).await,
+                    }
                 }
+            };
+            tokio::select! {
+                biased;
+                view = relayed, if self.role.is_server() => Ok(view),
+                view = self.view(caller, consistency) => view,
             }
-        };
-        tokio::select! {
-            biased;
-            view = relayed, if self.role.is_server() => Ok(view),
-            view = self.view(caller, consistency) => view,
-        }
+        })
     }
 
     /// A view without subjects, if the leader answers for this server. The leader also checks the caller's token.
@@ -219,32 +234,35 @@ impl Reads {
     }
 
     /// Adds the subjects that a view lacks, as a sound server knows them now.
-    pub(crate) async fn complete(
+    pub fn complete(
         &self,
         mut view: View,
         consistency: Consistency,
         subjects: Vec<Subject>,
-    ) -> Result<View, Refusal> {
-        let permissions = view.permissions.as_ref().ok_or_else(Refusal::unknown_token)?;
-        if let Some(parts) = &mut view.parts {
-            let view_keys = subjects.into_iter().map(|subject| ViewKey { permissions: permissions.clone(), subject });
-            // A subject may have seemed unknown only because the caller's token had to be confirmed first.
-            let learnt = view_keys.filter(|view_key| parts.get(view_key).is_none()).map(async |view_key| {
-                let part = match self.role.client() {
-                    Some(client) => client.learn(&view_key, consistency).await,
-                    None => self.ask_leader_about(&view_key).await,
-                };
-                let part = match part {
-                    // Servers that don't know of a mesh have nothing in it.
-                    Err(Refusal::NeedsNewerFormat(_)) => Arc::new(Part::new(&view_key.subject, &[])),
-                    part => part?,
-                };
-                Ok::<_, Refusal>((view_key.subject, part))
-            });
-            let learnt = futures_util::future::try_join_all(learnt).await?;
-            parts.added.extend(learnt);
-        }
-        Ok(view)
+    ) -> BoxFuture<'_, Result<View, Refusal>> {
+        Box::pin(async move {
+            let permissions = view.permissions.as_ref().ok_or_else(Refusal::unknown_token)?;
+            if let Some(parts) = &mut view.parts {
+                let view_keys =
+                    subjects.into_iter().map(|subject| ViewKey { permissions: permissions.clone(), subject });
+                // A subject may have seemed unknown only because the caller's token had to be confirmed first.
+                let learnt = view_keys.filter(|view_key| parts.get(view_key).is_none()).map(async |view_key| {
+                    let part = match self.role.client() {
+                        Some(client) => client.learn(&view_key, consistency).await,
+                        None => self.ask_leader_about(&view_key).await,
+                    };
+                    let part = match part {
+                        // Servers that don't know of a mesh have nothing in it.
+                        Err(Refusal::NeedsNewerFormat(_)) => Arc::new(Part::new(&view_key.subject, &[])),
+                        part => part?,
+                    };
+                    Ok::<_, Refusal>((view_key.subject, part))
+                });
+                let learnt = futures_util::future::try_join_all(learnt).await?;
+                parts.added.extend(learnt);
+            }
+            Ok(view)
+        })
     }
 
     fn view_of(

@@ -94,7 +94,7 @@ impl Holder {
 
     /// Whether an agent lets it use that agent's own routes.
     async fn may_read_agent(&self, world: &World, node: u8) -> bool {
-        let permissions = world.node(node).permissions(&self.caller).await;
+        let permissions = world.node(node).acl().permissions(&self.caller).await;
         permissions.is_ok_and(|permissions| permissions.allows(Resource::Agent, Access::Read, "any"))
     }
 }
@@ -181,7 +181,7 @@ async fn the_down_policy_decides_while_no_server_answers() {
         let known = Holder::new(&world, READS_AGENTS).await;
         let unknown = Holder::new(&world, READS_AGENTS).await;
         assert!(known.may_read_agent(&world, 5).await);
-        world.node(5).tokens().set(AgentToken::Recovery, "for-emergencies");
+        world.node(5).acl().tokens().set(AgentToken::Recovery, "for-emergencies");
         world.cut(5, &SERVERS);
         sleep(TTL).await;
         assert_eq!(
@@ -189,12 +189,16 @@ async fn the_down_policy_decides_while_no_server_answers() {
             expected,
             "{policy:?}"
         );
-        let recovery = world.node(5).permissions(&Caller::with_token("for-emergencies")).await.unwrap();
+        let recovery = world.node(5).acl().permissions(&Caller::with_token("for-emergencies")).await.unwrap();
         assert!(
             recovery.allows(Resource::Agent, Access::Write, "n5")
                 && !recovery.allows(Resource::Agent, Access::Read, "n4")
         );
-        assert!(!world.node(5).permissions(&unknown.caller).await.unwrap().allows(Resource::Acl, Access::Read, ""));
+        assert!(!world.node(5).acl().permissions(&unknown.caller).await.unwrap().allows(
+            Resource::Acl,
+            Access::Read,
+            ""
+        ));
         world.mend();
         until("servers decide again", async || unknown.may_read_agent(&world, 5).await).await;
     }
@@ -302,7 +306,7 @@ async fn tokens_go_by_the_wall_clock_after_a_fast_one_was_corrected() {
     for node in everywhere() {
         assert!(!short.may_read_agent(&world, node).await && long.may_read_agent(&world, node).await, "{node}");
     }
-    let view = world.node(world.leader()).view(&Caller::itself(), Consistency::Default).await.unwrap();
+    let view = world.node(world.leader()).reads().view(&Caller::itself(), Consistency::Default).await.unwrap();
     assert_eq!([short, long].map(|holder| view.token(holder.token.accessor).is_some()), [false, true]);
 }
 
@@ -345,7 +349,7 @@ async fn the_last_server_still_decides_who_may_see_the_membership() {
     world.kill(leader);
     world.kill(follower);
     sleep(TTL).await;
-    let decide = async |caller| world.node(CLIENTS[0]).require_operator_read(&caller, Consistency::STALE).await;
+    let decide = async |caller| world.node(CLIENTS[0]).acl().require_operator_read(&caller, Consistency::STALE).await;
     assert_eq!(decide(management()).await, Ok(()));
     assert!(matches!(decide(Caller::anonymous()).await, Err(Refusal::Denied(_))));
 }
@@ -487,13 +491,13 @@ async fn a_server_that_distrusts_its_state_never_says_that_nothing_exists() {
     sleep(TTL * 2).await;
     let node = world.node(follower);
     let stale = now(Query::Keys("".into()), Consistency::STALE);
-    assert!(!node.permissions(&holder.caller).await.unwrap().allows(Resource::Key, Access::Read, "a"));
+    assert!(!node.acl().permissions(&holder.caller).await.unwrap().allows(Resource::Key, Access::Read, "a"));
     assert_eq!(ask(&world, follower, &holder.caller, stale).await.unwrap().answer.answer.entries(), 1);
     // DNS answers from a view.
-    assert!(node.view_now(&holder.caller, Consistency::STALE).is_none());
-    assert!(node.view(&holder.caller, Consistency::STALE).await.is_err());
+    assert!(node.reads().view_now(&holder.caller, Consistency::STALE).is_none());
+    assert!(node.reads().view(&holder.caller, Consistency::STALE).await.is_err());
     world.mend();
-    until("it has a view again", async || node.view_now(&holder.caller, Consistency::STALE).is_some()).await;
+    until("it has a view again", async || node.reads().view_now(&holder.caller, Consistency::STALE).is_some()).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -501,7 +505,8 @@ async fn a_lasting_request_learns_that_its_right_is_gone() {
     let world = closed(DownPolicy::ExtendCache).await;
     for (node, limit) in [(1, MOMENT), (5, TTL * 2)] {
         let holder = Holder::new(&world, READS_AGENTS).await;
-        let mut lost = Box::pin(world.node(node).permission_lost(&holder.caller, Resource::Agent, Access::Read, "any"));
+        let mut lost =
+            Box::pin(world.node(node).acl().permission_lost(&holder.caller, Resource::Agent, Access::Read, "any"));
         assert!(tokio::time::timeout(LONG, &mut lost).await.is_err());
         holder.set_rules(&world, READS_KEYS).await;
         assert!(tokio::time::timeout(limit, lost).await.is_ok(), "on {node}");
@@ -540,13 +545,16 @@ async fn dns_keeps_its_view_when_the_token_expires_during_an_outage() {
     let caller = management();
     // The steps that DNS takes when it can't answer immediately.
     let look_up = async || {
-        let view = node.view(&caller, Consistency::STALE).await?;
-        node.complete(view, Consistency::STALE, vec![Subject::service("web")]).await
+        let view = node.reads().view(&caller, Consistency::STALE).await?;
+        node.reads().complete(view, Consistency::STALE, vec![Subject::service("web")]).await
     };
     look_up().await.unwrap();
     SERVERS.into_iter().for_each(|server| world.kill(server));
     sleep(TTL).await;
-    assert!(node.view_now(&caller, Consistency::STALE).unwrap().about_service("web").is_none(), "it has expired");
+    assert!(
+        node.reads().view_now(&caller, Consistency::STALE).unwrap().about_service("web").is_none(),
+        "it has expired"
+    );
     assert!(look_up().await.unwrap().about_service("web").is_some());
 }
 

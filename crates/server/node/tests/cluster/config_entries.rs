@@ -155,7 +155,7 @@ async fn a_secondary_that_never_heard_from_its_primary_does_not_authorize() {
 #[tokio::test(start_paused = true)]
 async fn a_secondary_remembers_that_its_primary_has_no_entries_until_it_has_some() {
     let is_noted = |world: &World| {
-        let view = world.node(1).view_now(&Caller::anonymous(), Consistency::STALE);
+        let view = world.node(1).reads().view_now(&Caller::anonymous(), Consistency::STALE);
         view.expect("a view").empty_primary() == Some("far")
     };
     let mut world = federation().await;

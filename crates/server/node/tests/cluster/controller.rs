@@ -36,7 +36,7 @@ impl Controller for Numbered {
 async fn start() -> World {
     let world = World::start().await;
     for server in SERVERS {
-        let view = async || world.node(server).view(&Caller::itself(), Consistency::Default).await;
+        let view = async || world.node(server).reads().view(&Caller::itself(), Consistency::Default).await;
         until("the format is active", async || view().await.is_ok_and(|view| view.format() == FORMAT_NEWEST)).await;
     }
     world
@@ -44,7 +44,7 @@ async fn start() -> World {
 
 fn control(world: &World, server: u8) -> Arc<Numbered> {
     let controller = Arc::new(Numbered { server, messages: AtomicUsize::new(0) });
-    world.node(server).set_controller(Arc::<Numbered>::downgrade(&controller));
+    world.node(server).leader().set_controller(Arc::<Numbered>::downgrade(&controller));
     controller
 }
 
@@ -117,9 +117,10 @@ async fn documents_are_written_in_the_leaders_term_only_and_read_on_every_server
     assert!(matches!(propose(status.term + 1).await, Err(Refusal::NotWritten(_))));
     assert!(matches!(propose(status.term).await, Ok(Reply::Written(Response::Flag(true)))));
     assert!(matches!(propose(status.term).await, Ok(Reply::Written(Response::Flag(false)))));
-    let changed = world.node(leader).view_now(&Caller::itself(), Consistency::Default).unwrap().documents_changed();
+    let changed =
+        world.node(leader).reads().view_now(&Caller::itself(), Consistency::Default).unwrap().documents_changed();
     for server in SERVERS {
-        let view = world.node(server).view(&Caller::itself(), Consistency::Default).await.unwrap();
+        let view = world.node(server).reads().view(&Caller::itself(), Consistency::Default).await.unwrap();
         assert_eq!((view.documents().count(), view.documents_changed()), (1, changed));
     }
 }

@@ -68,7 +68,7 @@ async fn a_datacenter_that_is_cut_off_fails_fast_and_costs_local_clients_nothing
         let (refusal, time) = timed(ask(&world, CLIENT, "far", key())).await;
         assert!(refusal.unwrap_err().to_string().starts_with("Remote DC has no server currently reachable"));
         assert!(time < Duration::from_millis(limit_ms), "{time:?}");
-        let view = world.node(CLIENT).view_now(&Caller::anonymous(), Consistency::STALE).expect("a view");
+        let view = world.node(CLIENT).reads().view_now(&Caller::anonymous(), Consistency::STALE).expect("a view");
         assert!(view.freshness().known_leader);
     }
     world.mend();

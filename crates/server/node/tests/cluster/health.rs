@@ -60,8 +60,9 @@ async fn assert_all_are_current(world: &World) {
         sleep(SECOND / 4).await;
         assert_eq!(stale_value(world, number).await, name);
         for consistency in [Consistency::STALE, Consistency::Default] {
-            let view = world.node(number).subject_view(&caller, consistency).await.unwrap();
-            let view = world.node(number).complete(view, consistency, vec![Subject::node(&name)]).await.unwrap();
+            let view = world.node(number).reads().subject_view(&caller, consistency).await.unwrap();
+            let view =
+                world.node(number).reads().complete(view, consistency, vec![Subject::node(&name)]).await.unwrap();
             assert!(view.about_node(&name).unwrap().node(&name).is_some(), "{name} with {consistency:?}");
         }
     }

@@ -78,7 +78,7 @@ async fn a_renamed_client_agent_keeps_its_sessions_when_the_leader_changes() {
     rename(&mut world, 5, "renamed").await;
     // The agent registers its node itself, at once.
     until("it can write", async || world.write(5, "a", "1").await.is_ok()).await;
-    world.propose(5, Operation::Register(Box::new((*world.node(5).registration()).clone()))).await;
+    world.propose(5, Operation::Register(Box::new((*world.node(5).leader().registration()).clone()))).await;
     until("it is healthy", async || checks_of(&world, "renamed").await == ["passing"]).await;
     let id = SessionId::new(uuid::Uuid::from_u128(7)).unwrap();
     let session = Session {

@@ -55,7 +55,8 @@ async fn a_follower_with_a_full_disk_asks_the_leader_or_else_reports_its_true_ag
     assert_eq!(world.node(leader).cluster_health().map(|health| health.failure_tolerance), Some(0));
     world.cut(full, &[leader, other]);
     sleep(SECOND).await;
-    let view = world.node(full).view_now(&Caller::anonymous(), Consistency::STALE).expect("DNS still has answers");
+    let view =
+        world.node(full).reads().view_now(&Caller::anonymous(), Consistency::STALE).expect("DNS still has answers");
     assert!(view.about_node("n1").is_some() && view.freshness().last_contact_ms > 5_000, "{:?}", view.freshness());
 }
 
@@ -80,7 +81,7 @@ async fn a_frozen_leader_does_not_take_its_state_for_fresh() {
     world.freeze(leader);
     world.cut(leader, &SERVERS);
     sleep(10 * SECOND).await;
-    let view = || world.node(leader).view_now(&Caller::anonymous(), Consistency::Stale(Some(5 * SECOND)));
+    let view = || world.node(leader).reads().view_now(&Caller::anonymous(), Consistency::Stale(Some(5 * SECOND)));
     assert!(view().is_none());
     world.thaw(leader);
     until("it has stepped down", async || !world.node(leader).status().leads()).await;

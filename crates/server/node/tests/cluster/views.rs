@@ -32,7 +32,7 @@ fn at_most(seconds: u64) -> Consistency {
 
 /// What a client agent knows now.
 fn view(world: &World, client: u8) -> View {
-    world.node(client).view_now(&Caller::anonymous(), Consistency::STALE).expect("it takes no waiting")
+    world.node(client).reads().view_now(&Caller::anonymous(), Consistency::STALE).expect("it takes no waiting")
 }
 
 /// How many instances of a service a client agent knows of; `None` if it has no view of the service.
@@ -46,7 +46,7 @@ async fn a_service_is_followed_once_it_was_asked_for() {
     world.propose(5, register("one", "web")).await;
     assert_eq!(known(&world, 4, "web"), None);
     let subjects = vec![Subject::service("WEB"), Subject::node("one"), Subject::Address([10, 1, 0, 1].into())];
-    let learnt = world.node(4).complete(view(&world, 4), Consistency::STALE, subjects).await.unwrap();
+    let learnt = world.node(4).reads().complete(view(&world, 4), Consistency::STALE, subjects).await.unwrap();
     assert_eq!(learnt.about_service("web").map(|state| state.instances("web").count()), Some(1));
     assert!(learnt.about_node("One").is_some_and(|state| state.node("one").is_some()));
     assert_eq!(
@@ -71,7 +71,7 @@ async fn a_service_is_followed_once_it_was_asked_for() {
 async fn the_proxies_of_a_service_are_followed_apart_from_its_instances() {
     let world = World::start().await;
     world.propose(5, register("one", "web")).await;
-    world.node(4).complete(view(&world, 4), Consistency::STALE, vec![Subject::mesh("Web")]).await.unwrap();
+    world.node(4).reads().complete(view(&world, 4), Consistency::STALE, vec![Subject::mesh("Web")]).await.unwrap();
     let proxies = || Some(view(&world, 4).about_mesh("web")?.mesh_instances("web").count());
     assert_eq!(proxies(), Some(0));
     for (destination, count) in [("web", 1), ("db", 0)] {

@@ -47,7 +47,7 @@ pub(super) async fn instances(context: &Context, arguments: &Value<'_>) -> Outco
         instances.retain(|it| kind.as_ref().is_none_or(|kind| it.service.kind == *kind));
         Ok(Indexed::new(all.index, Answer::Health(instances)).filtered(all.is_filtered))
     };
-    let selected = context.node().offload(select).await??.counted(context.node().account());
+    let selected = context.node().workers().run(select).await??.counted(context.node().workers().account());
     results::encode(context, Answered::new(Arc::new(selected), freshness)).await
 }
 

@@ -113,6 +113,7 @@ async fn with_template_tried(context: &Context, query: Box<PreparedQuery>) -> Re
         return Ok(query);
     }
     let node = context.node().clone();
-    let tried = context.node().offload(move || node.templates().check_new(&query).map(|()| query)).await?;
+    let tried =
+        context.node().workers().run(move || node.reads().templates().check_new(&query).map(|()| query)).await?;
     tried.map_err(|reason| Refusal::Other(format!("raft apply failed: failed compiling template: {reason}")))
 }

@@ -60,7 +60,7 @@ pub(super) async fn remove_by_address(context: &Context, arguments: &Value<'_>) 
 async fn remove(context: &Context, kind: &str, wanted: &str, key: fn(&Server) -> String) -> Outcome {
     // The leader checks this too, but only if there is such a server.
     if !context.is_remote() {
-        context.node().permissions(context.caller()).await?.require(Resource::Operator, Access::Write, "")?;
+        context.node().acl().permissions(context.caller()).await?.require(Resource::Operator, Access::Write, "")?;
     }
     let missing = || Refusal::Other(format!("{kind} {} was not found in the Raft configuration", quote(wanted)));
     let server = servers_for_operator(context).await?.into_iter().find(|it| key(it) == wanted).ok_or_else(missing)?;

@@ -40,12 +40,12 @@ async fn transact(context: &Context, txn: Txn) -> Outcome {
     let writes = txn.writes;
     let answer = context.send(calls::txn(txn)).await?;
     let is_long = answer.is_long();
-    let _waiting = node.account().count(size_of_val(answer.results()));
+    let _waiting = node.workers().account().count(size_of_val(answer.results()));
     let encode = move || Output::from(response(&answer, &datacenter));
     match is_long && writes {
         // A refusal would look as if the write had not taken place.
-        true => node.offload_always(encode).await.ok_or_else(Refusal::stopping),
-        false => node.offload_if_long(is_long, encode).await,
+        true => node.workers().run_always(encode).await.ok_or_else(Refusal::stopping),
+        false => node.workers().run_if_long(is_long, encode).await,
     }
 }
 

@@ -122,7 +122,7 @@ async fn all_policies(context: &Context) -> Result<Answered, Refusal> {
         all.extend(made_up.into_iter().filter(|it| !real.contains(&it.id())));
         Ok(Answered::new(Arc::new(Indexed::new(tokens.index, Answer::Acl(all))), freshness))
     };
-    context.node().offload(combine).await?
+    context.node().workers().run(combine).await?
 }
 
 /// A secondary stops copying policies if an update of the management policy lacks the exact text of its own release.

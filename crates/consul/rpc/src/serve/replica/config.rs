@@ -92,7 +92,7 @@ async fn can_tell_if_filtered(context: &Context) -> Result<bool, Refusal> {
     if context.caller().token().is_some() {
         return Ok(true);
     }
-    let permissions = context.node().permissions(context.caller()).await?;
+    let permissions = context.node().acl().permissions(context.caller()).await?;
     let resources = [Resource::Service, Resource::Intention, Resource::Mesh];
     Ok(resources.iter().all(|it| permissions.allows_all_under(*it, Access::Read, "")))
 }

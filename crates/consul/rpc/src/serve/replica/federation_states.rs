@@ -42,7 +42,7 @@ pub(super) async fn list(context: &Context, _: &Value<'_>) -> Outcome {
 }
 
 pub(super) async fn gateways(context: &Context, _: &Value<'_>) -> Outcome {
-    context.node().permissions(context.caller()).await?;
+    context.node().acl().permissions(context.caller()).await?;
     Ok(after_wait(context).await?.with("DatacenterNodes", Fields::new()).into())
 }
 
@@ -52,7 +52,7 @@ fn state(datacenter: &str) -> Fields {
 }
 
 async fn require_operator(context: &Context, access: Access) -> Result<(), Refusal> {
-    context.node().permissions(context.caller()).await?.require(Resource::Operator, access, "")
+    context.node().acl().permissions(context.caller()).await?.require(Resource::Operator, access, "")
 }
 
 async fn datacenters(context: &Context) -> Result<Vec<Box<str>>, Refusal> {

@@ -148,16 +148,16 @@ impl Subscription {
             Ok((answer, messages))
         };
         // A change wakes all subscribers together, and they must not delay a heartbeat.
-        self.context.node().offload_always(encode).await.ok_or_else(Refusal::stopping)?
+        self.context.node().workers().run_always(encode).await.ok_or_else(Refusal::stopping)?
     }
 
     /// A change of permissions between two queries wakes neither and raises no index, so this looks once more.
     /// Errors are left to the query that waits.
     async fn with_new_permissions(&self, sent: Arc<Indexed>) -> Option<Arc<Indexed>> {
-        self.context.node().acl()?;
+        self.context.node().acl().config()?;
         sleep(PARKED_AFTER).await;
         let answer = self.ask(Consistency::STALE, None).await.ok().filter(|answer| !Arc::ptr_eq(answer, &sent))?;
-        self.context.node().offload_always(move || (answer.answer != sent.answer).then_some(answer)).await?
+        self.context.node().workers().run_always(move || (answer.answer != sent.answer).then_some(answer)).await?
     }
 
     async fn ask(&self, consistency: Consistency, wait: Option<Wait>) -> Result<Arc<Indexed>, Refusal> {

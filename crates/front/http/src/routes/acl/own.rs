@@ -142,7 +142,7 @@ pub(crate) async fn agent_token(mut call: Call) -> Result<Outcome, Refused> {
         purpose(&word).ok_or_else(|| Refused::not_found(format!("Token {} is unknown", go::go_quoted(&word))))?;
     match call.server.local.as_ref().and_then(|local| local.hooks.set_token.as_ref()) {
         Some(set_token) => set_token(purpose, (&*sent.token).into()).await.map_err(Refused::internal)?,
-        None => call.server.node.tokens().set(purpose, &sent.token),
+        None => call.server.node.acl().tokens().set(purpose, &sent.token),
     }
     tracing::info!(token = purpose.word(), client = %ClientAddress(call.peer), "Updated agent's ACL token");
     Ok(Outcome::empty())

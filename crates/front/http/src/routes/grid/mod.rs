@@ -40,7 +40,7 @@ async fn row(call: &Call, name: String) -> Result<Value, Refused> {
     let summary = async {
         let stored = store::read(call, &name).await?;
         let name = name.clone();
-        call.server.node.offload(move || stored.parse().map(|grid| render::summary(&name, &grid))).await?
+        call.server.node.workers().run(move || stored.parse().map(|grid| render::summary(&name, &grid))).await?
     };
     match summary.await {
         Ok(row) => Ok(row),
@@ -62,7 +62,7 @@ pub(super) async fn get(call: Call) -> Result<Outcome, Refused> {
         }
         Ok(encode::json(&render::detail(&name, &grid), pretty))
     };
-    let mut reply = reply::json(call.server.node.offload(detail).await??);
+    let mut reply = reply::json(call.server.node.workers().run(detail).await??);
     reply.headers_mut().insert(reply::KNOWN_LEADER, reply::truth(freshness.known_leader));
     reply.headers_mut().insert(reply::LAST_CONTACT, freshness.last_contact_ms.into());
     Ok(Outcome::Ready(reply))
@@ -91,7 +91,7 @@ pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
         let steps = Vec::from_iter(plan.to_string().lines().map(str::to_owned));
         Ok::<_, Refused>(encode::json(&json!({ "Version": version, "Written": writes, "Steps": steps }), pretty))
     };
-    let answer = call.server.node.offload(answer).await??;
+    let answer = call.server.node.workers().run(answer).await??;
     if writes && !kv::apply(&call, KeyOperation { key: key.as_str().into(), verb: KeyVerb::Cas(value, index) }).await? {
         return Err(conflict());
     }

@@ -57,7 +57,7 @@ pub(super) async fn read(call: &Call, name: &str) -> Result<Stored, Refused> {
     statuses.sort_by_key(|entry| entry.stamp.created);
     let of_hosts = statuses.clone();
     let builds = move || overview(None, &of_hosts).map(|overview| (overview.build(), overview.builds()));
-    let (build, builds) = call.server.node.offload(builds).await??;
+    let (build, builds) = call.server.node.workers().run(builds).await??;
     let schemas = match build {
         Some(build) => Query::Key(keys.build(build).as_str().into()),
         None => Query::Keys(keys.builds().as_str().into()),

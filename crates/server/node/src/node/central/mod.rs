@@ -42,7 +42,7 @@ async fn merged(reads: &mut Reads, query: &Query) -> Result<Reply, Refusal> {
         let destinations: Vec<_> = services(&mut answer).iter().map(|service| service.proxy_destination()).collect();
         (answer, destinations)
     };
-    let (mut answer, destinations) = reads.node().offload_if_long(answered.answer.answer.is_long(), copy).await?;
+    let (mut answer, destinations) = reads.node().workers().run_if_long(answered.answer.answer.is_long(), copy).await?;
     let mut defaults = BTreeMap::new();
     let mut bytes = 0;
     for destination in destinations.iter().flatten() {
@@ -64,7 +64,7 @@ async fn merged(reads: &mut Reads, query: &Query) -> Result<Reply, Refusal> {
         }
         Ok::<_, Refusal>(answer)
     };
-    let answer = reads.node().offload(merge).await??;
+    let answer = reads.node().workers().run(merge).await??;
     let answer = Indexed::new(reads.index(), answer).filtered(answered.answer.is_filtered);
     Ok(Reply::Answered(Answered::new(Arc::new(answer), answered.freshness)))
 }

@@ -1,4 +1,4 @@
-//! The handle: everything above a node goes through it. It has no logic of its own, and only passes calls to the parts.
+//! The handle: everything above a node goes through it. It has no logic of its own, and only leads to the parts.
 //!
 //! Its large futures are boxed. The body of an `async fn` is compiled again in every crate that awaits it, and behind
 //! [`Handle::serve`] is the whole node.
@@ -10,28 +10,26 @@ mod upgrade;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_base::account::{Charge, NoRoom};
-use quorate_base::{Account, Host};
+use quorate_base::Host;
 use quorate_consensus::{BootstrapError, BoxFuture, Member, NodeId};
 use quorate_protocol::{
-    Access, Ask, Body, Call, Caller, ClusterHealth, Consistency, Execute, Execution, Permissions, ProposeError,
-    Refusal, Request, Resource, Served, Status, Waiting, calls,
+    Ask, Body, Call, Caller, ClusterHealth, Permissions, ProposeError, Refusal, Request, Served, Status, Waiting, calls,
 };
-use quorate_state::{FORMAT_OF_FEDERATION, Operation, Registration, Response, Token};
+use quorate_state::{FORMAT_OF_FEDERATION, Operation, Response};
 
+use crate::acl::Acl;
 use crate::acl::limits::RequestLimits;
-use crate::acl::{AclConfig, AgentToken, AgentTokens};
 use crate::certificates::identities::Identities;
-use crate::client::Subject;
 use crate::federation::Gathered;
-use crate::leader::{Controller, FailoverGateway, within_answer_time};
+use crate::leader::{LeaderState, within_answer_time};
+use crate::local::workers::Workers;
 use crate::membership::pool::EventReceiver;
 use crate::node::{Asker, Node, serve_bytes};
-use crate::reads::{Templates, View, WaitPermit};
+use crate::reads::{Reads, WaitPermit};
 use crate::server::{LeadershipWatch, Unready};
 
 /// A running node: a server, or a client agent, which forwards requests to servers. Clones are cheap and share the
@@ -92,6 +90,15 @@ impl Handle {
         })
     }
 
+    /// The permissions that a different datacenter gives a caller.
+    pub fn permissions_in<'a>(
+        &'a self,
+        datacenter: &'a str,
+        caller: &'a Caller,
+    ) -> BoxFuture<'a, Result<Permissions, Refusal>> {
+        Box::pin(self.0.datacenters.permissions_in(datacenter, caller))
+    }
+
     /// Whether a request names a different datacenter. An empty name stands for this one.
     pub fn is_remote(&self, datacenter: &str) -> bool {
         self.0.local.is_remote(datacenter)
@@ -113,11 +120,6 @@ impl Handle {
         self.0.parked.take_permit(client)
     }
 
-    /// The roots and certificates for the services on this host.
-    pub fn identities(&self) -> &Arc<Identities> {
-        &self.1
-    }
-
     /// Limits the rates of requests from now on.
     pub fn set_request_limits(&self, limits: RequestLimits) {
         self.0.limiter.set(limits);
@@ -135,165 +137,31 @@ impl Handle {
     }
 }
 
-/// Views, for DNS.
+/// The parts.
 impl Handle {
-    /// The view for a caller, or `None` if confirming freshness would require waiting. If confirming the token would,
-    /// the view knows no subject. Costs well under a microsecond.
-    pub fn view_now(&self, caller: &Caller, consistency: Consistency) -> Option<View> {
-        self.0.reads.view_now(caller, consistency)
+    /// Who may do what.
+    pub fn acl(&self) -> &Arc<Acl> {
+        &self.0.acl
     }
 
-    /// Returns a view, after waiting until the state is fresh enough and the token has been looked up.
-    pub fn view<'a>(&'a self, caller: &'a Caller, consistency: Consistency) -> BoxFuture<'a, Result<View, Refusal>> {
-        Box::pin(self.0.reads.view(caller, consistency))
+    /// Views of the state, for DNS.
+    pub fn reads(&self) -> &Reads {
+        &self.0.reads
     }
 
-    /// A view for a caller that only looks up subjects, and [completes](Self::complete) it. The rest of it may be
-    /// outdated, whatever the consistency.
-    pub fn subject_view<'a>(
-        &'a self,
-        caller: &'a Caller,
-        consistency: Consistency,
-    ) -> BoxFuture<'a, Result<View, Refusal>> {
-        Box::pin(self.0.reads.subject_view(caller, consistency))
+    /// Threads for expensive work, and the memory that clients hold.
+    pub fn workers(&self) -> &Workers {
+        &self.0.workers
     }
 
-    /// Adds the subjects that a view lacks, as a sound server knows them now.
-    pub fn complete(
-        &self,
-        view: View,
-        consistency: Consistency,
-        subjects: Vec<Subject>,
-    ) -> BoxFuture<'_, Result<View, Refusal>> {
-        Box::pin(self.0.reads.complete(view, consistency, subjects))
+    /// The roots and certificates for the services on this host.
+    pub fn identities(&self) -> &Arc<Identities> {
+        &self.1
     }
 
-    /// Runs a prepared query on a view. `None` if that takes a request: on a client agent, if it would take long, or if
-    /// it fails.
-    pub fn execute_now(&self, view: &View, execute: &Execute) -> Option<Option<Arc<Execution>>> {
-        self.0.reads.execute_now(view, execute)
-    }
-
-    /// Checks and fills in the templates of prepared queries.
-    pub fn templates(&self) -> &Templates {
-        &self.0.reads.templates
-    }
-}
-
-/// Access control.
-impl Handle {
-    /// How ACLs are enforced; `None` if they are off.
-    pub fn acl(&self) -> Option<&AclConfig> {
-        self.0.acl.config()
-    }
-
-    /// The agent's own tokens.
-    pub fn tokens(&self) -> &AgentTokens {
-        &self.0.acl.tokens
-    }
-
-    /// A token in this server's state, for the audit log. No permission is checked, so it must not reach a client.
-    pub fn stored_token(&self, accessor: uuid::Uuid) -> Option<Arc<Token>> {
-        self.0.store.published().token(accessor).cloned()
-    }
-
-    /// The caller for what the agent does on its own behalf.
-    pub fn agent_caller(&self) -> Caller {
-        self.tokens().for_use(AgentToken::Agent)
-    }
-
-    /// The permissions of a caller, for what this agent decides itself. They may be as old as the TTL allows.
-    pub fn permissions<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Permissions, Refusal>> {
-        Box::pin(self.0.acl.permissions(caller))
-    }
-
-    /// The permissions of a caller for what concerns the whole cluster. On a client agent the servers decide.
-    pub fn cluster_permissions<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Permissions, Refusal>> {
-        Box::pin(self.0.acl.cluster_permissions(caller))
-    }
-
-    /// The permissions that a different datacenter gives a caller.
-    pub fn permissions_in<'a>(
-        &'a self,
-        datacenter: &'a str,
-        caller: &'a Caller,
-    ) -> BoxFuture<'a, Result<Permissions, Refusal>> {
-        Box::pin(self.0.datacenters.permissions_in(datacenter, caller))
-    }
-
-    /// Requires `operator:read` as the servers decide it, on a state of this consistency.
-    pub fn require_operator_read<'a>(
-        &'a self,
-        caller: &'a Caller,
-        consistency: Consistency,
-    ) -> BoxFuture<'a, Result<(), Refusal>> {
-        Box::pin(self.0.acl.require_operator_read(caller, consistency))
-    }
-
-    /// Waits until a caller no longer has a permission, for requests that last. Returns the refusal.
-    pub fn permission_lost<'a>(
-        &'a self,
-        caller: &'a Caller,
-        resource: Resource,
-        access: Access,
-        name: &'a str,
-    ) -> BoxFuture<'a, Refusal> {
-        Box::pin(self.0.acl.permission_lost(caller, resource, access, name))
-    }
-}
-
-/// Expensive work and memory.
-impl Handle {
-    /// Does expensive work for a request on another thread. Refused if too many requests are waiting for that, or if
-    /// there is no memory left for the result.
-    pub fn offload<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> BoxFuture<'_, Result<T, Refusal>> {
-        self.0.workers.run(work)
-    }
-
-    /// Runs work on another thread if it takes a long time, and inline otherwise.
-    pub fn offload_if_long<T: Send + 'static>(
-        &self,
-        is_long: bool,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> impl Future<Output = Result<T, Refusal>> {
-        self.0.workers.run_if_long(is_long, work)
-    }
-
-    /// Runs work that can't be refused, and is bounded elsewhere, on another thread. `None` if the process is ending.
-    pub fn offload_always<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> BoxFuture<'_, Option<T>> {
-        self.0.workers.run_always(work)
-    }
-
-    /// The memory that this node holds on behalf of clients.
-    pub fn account(&self) -> &Arc<Account> {
-        self.0.workers.account()
-    }
-
-    /// Charges a caller for a request that is still arriving. Those without a valid token have one share together.
-    pub fn charge<'a>(
-        &'a self,
-        caller: &'a Caller,
-        held: &'a mut Charge,
-        bytes: usize,
-    ) -> BoxFuture<'a, Result<(), NoRoom>> {
-        Box::pin(self.0.acl.charge(caller, held, bytes))
-    }
-
-    /// Brings the gauges up to date before they are read.
-    pub fn refresh_metrics(&self) {
-        let store = &self.0.store;
-        store.metrics.watches.set(store.watches.count() as f64);
-        store.metrics.parked.set(self.0.parked.waiters() as f64);
-        store.metrics.session_deadlines.set(store.sessions.count() as f64);
-        self.account().refresh_metrics();
-        self.0.datacenters.replication();
-        self.0.service_ca.refresh_metrics();
+    /// What this server needs when it leads.
+    pub fn leader(&self) -> &LeaderState {
+        &self.0.leader
     }
 }
 
@@ -386,27 +254,6 @@ impl Handle {
     /// How many members the pool has now, this one included.
     pub fn members_alive(&self) -> usize {
         self.0.pool.members_alive()
-    }
-
-    /// What the server registers about itself when it leads.
-    pub fn registration(&self) -> Arc<Registration> {
-        self.0.leader.registration()
-    }
-
-    /// Changes what the server registers about itself. The node's name and id can't change.
-    pub fn set_registration(&self, registration: Registration) {
-        self.0.leader.set_registration(registration);
-    }
-
-    /// Sets what answers [`ask_controller`](Self::ask_controller) while this server leads. The reference is weak,
-    /// because a controller holds its node.
-    pub fn set_controller(&self, controller: Weak<dyn Controller>) {
-        self.0.leader.set_controller(controller);
-    }
-
-    /// Sets what answers [`Body::Failover`] on this server. Call this once. The reference is weak for the same reason.
-    pub fn set_failover_gateway(&self, gateway: Weak<dyn FailoverGateway>) {
-        self.0.leader.set_gateway(gateway);
     }
 
     /// Delivers the user events that target this agent to `receiver`. Call this once. Until then, events are buffered

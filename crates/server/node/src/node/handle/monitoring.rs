@@ -9,6 +9,17 @@ use quorate_state::{AuthMethod, CheckStatus};
 use super::Handle;
 
 impl Handle {
+    /// Brings the gauges up to date before they are read.
+    pub fn refresh_metrics(&self) {
+        let store = &self.0.store;
+        store.metrics.watches.set(store.watches.count() as f64);
+        store.metrics.parked.set(self.0.parked.waiters() as f64);
+        store.metrics.session_deadlines.set(store.sessions.count() as f64);
+        self.workers().account().refresh_metrics();
+        self.0.datacenters.replication();
+        self.0.service_ca.refresh_metrics();
+    }
+
     /// The root that signs for client agents, in PEM.
     pub fn agent_ca_root(&self) -> Option<String> {
         self.0.ca.issuing.as_ref()?;

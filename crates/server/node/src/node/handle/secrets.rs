@@ -11,7 +11,7 @@ impl Handle {
     pub fn is_public_id(&self, id: Uuid) -> bool {
         // Even a client agent without ACLs passes tokens on to servers that have them.
         let Some(server) = self.0.role.server() else { return false };
-        if self.acl().is_none() {
+        if self.acl().config().is_none() {
             return true;
         }
         let state = self.0.store.published();

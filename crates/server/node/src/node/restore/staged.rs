@@ -257,7 +257,7 @@ impl Staged {
         let bytes = std::mem::take(&mut self.reading.step_bytes);
         self.bytes += bytes as u64;
         check_size(self.bytes)?;
-        let mut charge = self.handle.account().open(self.client);
+        let mut charge = self.handle.workers().account().open(self.client);
         charge.add_share(bytes).map_err(Refusal::from)?;
         let number = self.steps;
         self.steps += 1;

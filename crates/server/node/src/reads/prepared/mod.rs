@@ -62,7 +62,7 @@ impl Reads {
 
     /// Runs a prepared query on a view, and returns the content of its [`Answer::Execution`]. `None` if that takes a
     /// request: on a client agent, if it would take long, or if it fails or fails over.
-    pub(crate) fn execute_now(&self, view: &View, execute: &Execute) -> Option<Option<Arc<Execution>>> {
+    pub fn execute_now(&self, view: &View, execute: &Execute) -> Option<Option<Arc<Execution>>> {
         if !view.is_whole() || self.templates.is_long(view, &execute.name) {
             return None;
         }

@@ -33,9 +33,9 @@ pub(super) async fn policy(context: &Context, arguments: &Value<'_>) -> Outcome 
     let result = Fields::new()
         .with("Parent", if holder.allows_by_default { "allow" } else { "deny" })
         // The answer has no place for an expiry, so such a token is not cached.
-        .with("TTL", node.acl().filter(|_| holder.expires_ms.is_none()).map(|config| config.ttl));
+        .with("TTL", node.acl().config().filter(|_| holder.expires_ms.is_none()).map(|config| config.ttl));
     let held = context.internals().compile_rules(holder).await?;
-    node.offload(move || result.with("Policy", rules(&held.authorizer)).into()).await
+    node.workers().run(move || result.with("Policy", rules(&held.authorizer)).into()).await
 }
 
 fn rules(authorizer: &Authorizer) -> Fields {

@@ -22,7 +22,7 @@ pub(super) async fn token(context: &Context, arguments: &Value<'_>) -> Outcome {
     if !field(arguments, "Expanded").is_true() {
         return one(context, AclQuery::Entry(AclId::Token(accessor)), "Token").await;
     }
-    let config = context.node().acl().ok_or(Refusal::AclsDisabled)?;
+    let config = context.node().acl().config().ok_or(Refusal::AclsDisabled)?;
     let settings = Fields::new()
         .with("AgentACLDefaultPolicy", if config.default_policy == DefaultPolicy::Allow { "allow" } else { "deny" })
         .with("AgentACLDownPolicy", config.down_policy.word())

@@ -103,7 +103,7 @@ async fn merged_policy(context: &Context, wanted: &Value<'_>) -> Outcome {
             Policy { id, name: MERGED.to_owned(), rules: held.authorizer.to_text().into(), ..Policy::default() };
         Fields::new().with("Policies", vec![entry_fields(&AclEntry::Policy(policy.into()))]).into()
     };
-    context.node().offload_if_long(is_long, encode).await
+    context.node().workers().run_if_long(is_long, encode).await
 }
 
 pub(super) async fn roles(context: &Context, arguments: &Value<'_>) -> Outcome {
@@ -120,7 +120,7 @@ async fn linked(context: &Context, ids: &Value<'_>, name: &'static str) -> Outco
     let stored = own_entries(context);
     let rewrite =
         move || Vec::from_iter(stored.iter().map(portable::entry).chain(portable::policies_for(stored.iter())));
-    let mut entries = context.node().offload(rewrite).await?;
+    let mut entries = context.node().workers().run(rewrite).await?;
     // A link may outlive what it points to.
     let links = entries.iter().filter_map(AclEntry::grants).flat_map(|it| it.policies.iter().chain(&it.roles));
     if context.is_remote() || !wanted.is_subset(&links.map(|link| Some(link.id)).collect()) {
@@ -133,7 +133,8 @@ async fn linked(context: &Context, ids: &Value<'_>, name: &'static str) -> Outco
     });
     context
         .node()
-        .offload(move || Fields::new().with(name, Vec::from_iter(entries.iter().map(entry_fields))).into())
+        .workers()
+        .run(move || Fields::new().with(name, Vec::from_iter(entries.iter().map(entry_fields))).into())
         .await
 }
 
@@ -174,5 +175,5 @@ fn last_known_holder(context: &Context) -> Option<Holder> {
     let node = context.node();
     let state = context.internals().store().published();
     let token = state.token_by_secret(&context.caller().digest())?;
-    Some(Holder::of(token, &state, node.datacenter(), node.acl()?.default_policy))
+    Some(Holder::of(token, &state, node.datacenter(), node.acl().config()?.default_policy))
 }

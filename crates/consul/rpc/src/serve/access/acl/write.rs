@@ -119,7 +119,7 @@ async fn delete(context: &Context, id: Result<AclId, Refusal>) -> Outcome {
 /// If the request is invalid, only a caller who could have made it learns why.
 async fn change(context: &Context, request: Result<AclRequest, Refusal>) -> Outcome {
     if request.is_err() {
-        context.node().permissions(context.caller()).await?.require(Resource::Acl, Access::Write, "")?;
+        context.node().acl().permissions(context.caller()).await?.require(Resource::Acl, Access::Write, "")?;
     }
     let entry = context.send(calls::change_acl(request?)).await?;
     Ok(Output::of(entry.as_ref().map(entry_fields)))

@@ -58,7 +58,7 @@ async fn write(
 ) -> Result<bool, Refusal> {
     let outer = context.clone();
     let bytes = arguments.bytes().to_vec();
-    let decoded = context.node().offload_if_long(bytes.len() > LONG_BYTES, move || {
+    let decoded = context.node().workers().run_if_long(bytes.len() > LONG_BYTES, move || {
         let mut rest = &bytes[..];
         let mut next = || {
             check_nested(rest)?;

@@ -24,7 +24,12 @@ pub(crate) async fn show_answer(context: &Context, answered: Answered, show: Sho
         Meaning::Failed(text) => return Err(Refusal::Other(text)),
     };
     let meta = query_meta(answered.answer.index, answered.freshness, answered.answer.is_filtered);
-    context.node().offload_if_long(json.len() > LONG_BYTES, move || show(&json, meta)).await?.map_err(Refusal::Other)
+    context
+        .node()
+        .workers()
+        .run_if_long(json.len() > LONG_BYTES, move || show(&json, meta))
+        .await?
+        .map_err(Refusal::Other)
 }
 
 pub(super) async fn change(context: &Context, request: ConfigRequest) -> Result<Configured, Refusal> {
