@@ -1,13 +1,16 @@
-//! The outer layers of an archive: the tar in the gzip, and the checksums.
+//! The outer layers of an archive: the tar in the gzip, the checksums, and where the entries of `state.bin` end.
 
 use std::io;
+use std::ops::Range;
 
+use quorate_base::msgpack::{Malformed, Scan};
 use ring::digest::{Context, SHA256, digest};
 use serde::Deserialize;
 use tar::{EntryType, Header};
 
 use crate::extras::EXTRAS_BYTES_MAX;
 use crate::gunzip::{Gunzip, Unpacked};
+use crate::kind::Kind;
 
 /// The files of an archive.
 pub(crate) const META: &str = "meta.json";
@@ -19,6 +22,9 @@ pub(crate) const BLOCK_BYTES: usize = 512;
 
 /// The most bytes in any file except the state, and in all extended headers together. Most have a few hundred.
 const SMALL_BYTES_MAX: usize = 2 * EXTRAS_BYTES_MAX;
+
+/// The most bytes in one entry. No registration or value that servers accept is larger.
+pub(crate) const ENTRY_BYTES_MAX: usize = 64 << 20;
 
 /// What an archive says about itself, in `meta.json`. The names are those of HashiCorp's Raft.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -39,7 +45,7 @@ pub struct Meta {
     pub cluster: String,
 }
 
-/// What can be wrong with the gzip, the tar and the checksums.
+/// What can be wrong with the outer layers.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Broken {
     #[error("gzip: {0}")]
@@ -58,14 +64,22 @@ pub(crate) enum Broken {
     Meta(#[from] serde_json::Error),
     #[error("the checksum of {0} is wrong")]
     Checksum(&'static str),
+    #[error("{STATE}: {0}")]
+    Malformed(#[from] Malformed),
+    #[error("an entry has more than {ENTRY_BYTES_MAX} bytes")]
+    EntryTooLarge,
+    #[error("{STATE} ends within an entry")]
+    EntryCutShort,
 }
 
 /// A piece of an archive.
 pub(crate) enum Part {
     /// `meta.json`, which comes first.
     Meta(Meta),
-    /// More of `state.bin`.
-    State,
+    /// The first value of `state.bin`. It is at this range of [`Unpacker::state`] until the next part is taken.
+    Header(Range<usize>),
+    /// An entry of `state.bin`, with the range of its value.
+    Entry(Kind, Range<usize>),
     /// An extended header of the tar.
     Extras(Vec<u8>),
     /// More bytes must be fed first.
@@ -75,9 +89,10 @@ pub(crate) enum Part {
 }
 
 /// Where in the tar the reader is.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 enum TarPosition {
     /// Before the header of a file.
+    #[default]
     Head,
     /// Before the content of a small file of this size.
     Small(File, usize),
@@ -95,6 +110,7 @@ enum File {
 }
 
 /// Takes an archive apart as it arrives.
+#[derive(Default)]
 pub(crate) struct Unpacker {
     pub(crate) gunzip: Gunzip,
     at: TarPosition,
@@ -103,26 +119,19 @@ pub(crate) struct Unpacker {
     sums: Option<String>,
     /// How many bytes of extended headers were read.
     extras_bytes: usize,
-}
-
-impl Default for Unpacker {
-    fn default() -> Self {
-        Self {
-            gunzip: Gunzip::default(),
-            at: TarPosition::Head,
-            meta_sum: None,
-            state_sum: None,
-            sums: None,
-            extras_bytes: 0,
-        }
-    }
+    /// A part of `state.bin`, which was read up to `read`.
+    pub(crate) state: Vec<u8>,
+    read: usize,
+    /// Looks for the end of the value at `read`.
+    scan: Scan,
+    has_header: bool,
 }
 
 impl Unpacker {
-    /// The next part. The content of `state.bin` is appended to `state`.
-    pub(crate) fn next(&mut self, state: &mut Vec<u8>) -> Result<Part, Broken> {
+    /// The next part.
+    pub(crate) fn next(&mut self) -> Result<Part, Broken> {
         loop {
-            if let Some(part) = self.read(state)? {
+            if let Some(part) = self.read()? {
                 return Ok(part);
             }
             match self.gunzip.unpack()? {
@@ -134,8 +143,15 @@ impl Unpacker {
     }
 
     /// The next part of what is unpacked so far; `None` if more must be unpacked first.
-    fn read(&mut self, state: &mut Vec<u8>) -> Result<Option<Part>, Broken> {
+    fn read(&mut self) -> Result<Option<Part>, Broken> {
         loop {
+            if let Some(part) = self.next_value()? {
+                return Ok(Some(part));
+            }
+            self.state.drain(..std::mem::take(&mut self.read));
+            if self.state.len() > ENTRY_BYTES_MAX {
+                return Err(Broken::EntryTooLarge);
+            }
             match self.at {
                 TarPosition::Head => {
                     let Some(head) = self.gunzip.take(BLOCK_BYTES) else { return Ok(None) };
@@ -167,12 +183,11 @@ impl Unpacker {
                     let Some(bytes) = self.gunzip.take(length).filter(|bytes| !bytes.is_empty()) else {
                         return Ok(None);
                     };
-                    state.extend_from_slice(bytes);
+                    self.state.extend_from_slice(bytes);
                     if let Some(sum) = &mut self.state_sum {
                         sum.update(bytes);
                     }
                     self.at = TarPosition::State(left - length as u64, padding);
-                    return Ok(Some(Part::State));
                 }
                 TarPosition::End => {
                     let rest = self.gunzip.take(self.gunzip.available()).unwrap_or_default();
@@ -180,6 +195,20 @@ impl Unpacker {
                 }
             }
         }
+    }
+
+    /// The header or the next entry of `state.bin`; `None` if it is incomplete.
+    fn next_value(&mut self) -> Result<Option<Part>, Malformed> {
+        // Each value but the header follows a byte with its kind.
+        let start = self.read + usize::from(self.has_header);
+        let Some(rest) = self.state.get(start..) else { return Ok(None) };
+        let Some(length) = self.scan.end(rest)? else { return Ok(None) };
+        self.read = start + length;
+        self.scan = Scan::default();
+        Ok(Some(match std::mem::replace(&mut self.has_header, true) {
+            false => Part::Header(start..self.read),
+            true => Part::Entry(Kind::from_number(self.state[start - 1]), start..self.read),
+        }))
     }
 
     /// Refuses a file that can't come here. A second `state.bin` would escape the checksum of the first.
@@ -199,7 +228,7 @@ impl Unpacker {
         if is_known { Err(Broken::Twice(name)) } else { Ok(()) }
     }
 
-    /// Compares the checksums at the end of the archive.
+    /// Compares the checksums at the end of the archive, and checks that nothing is left over.
     fn verify(&mut self) -> Result<(), Broken> {
         if !matches!(self.at, TarPosition::Head | TarPosition::End) || self.gunzip.available() > 0 {
             return Err(Broken::Tar);
@@ -213,7 +242,7 @@ impl Unpacker {
                 return Err(Broken::Checksum(name));
             }
         }
-        Ok(())
+        if self.state.is_empty() && self.has_header { Ok(()) } else { Err(Broken::EntryCutShort) }
     }
 }
 
@@ -224,7 +253,7 @@ fn open(head: &Header) -> Result<TarPosition, Broken> {
         return Ok(TarPosition::End);
     }
     // The checksum is the sum of all bytes, with spaces in its own place.
-    const CHECKSUM: std::ops::Range<usize> = 148..156;
+    const CHECKSUM: Range<usize> = 148..156;
     let is_summed = |at: &usize| !CHECKSUM.contains(at);
     let sum: u32 = bytes.iter().enumerate().filter(|(at, _)| is_summed(at)).map(|(_, byte)| u32::from(*byte)).sum();
     if head.cksum().map_err(|_| Broken::Tar)? != sum + 8 * u32::from(b' ') {

@@ -6,7 +6,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_api::acl::Time;
-use quorate_base::msgpack::{Malformed, Scan, Value};
+use quorate_base::msgpack::{Scan, Value};
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
@@ -15,9 +15,6 @@ use crate::json::to_json;
 use crate::kind::Kind;
 use crate::reader::ArchiveError;
 use crate::time;
-
-/// The most bytes in one entry, as in a restore.
-const ENTRY_BYTES_MAX: usize = 64 << 20;
 
 /// How the names of fields with a time end.
 const TIME_SUFFIXES: [&[u8]; 4] = [b"Time", b"At", b"NotBefore", b"NotAfter"];
@@ -37,12 +34,6 @@ pub enum Decoded {
 #[derive(Default)]
 pub struct ArchiveDecoder {
     unpacker: Unpacker,
-    /// A part of `state.bin`, which was read up to `read`.
-    state: Vec<u8>,
-    read: usize,
-    /// Looks for the end of the value at `read`.
-    scan: Scan,
-    has_header: bool,
 }
 
 impl ArchiveDecoder {
@@ -59,40 +50,22 @@ impl ArchiveDecoder {
     /// Appends at most one line to `out`. Don't call it again after the end or an error.
     pub fn next(&mut self, out: &mut Vec<u8>) -> Result<Decoded, ArchiveError> {
         loop {
-            if let Some((kind, entry)) = self.next_entry()? {
-                return put_line(out, &type_name(kind), Shown { value: &entry, kind, depth: 0, name: b"" });
-            }
-            self.state.drain(..std::mem::take(&mut self.read));
-            if self.state.len() > ENTRY_BYTES_MAX {
-                return Err(ArchiveError::Damaged(format!("an entry has more than {ENTRY_BYTES_MAX} bytes")));
-            }
-            match self.unpacker.next(&mut self.state)? {
+            match self.unpacker.next()? {
                 Part::Meta(Meta { version, id, index, term, size, .. }) => {
                     let header = json!({ "Version": version, "ID": id, "Index": index, "Term": term, "Size": size });
                     return put_line(out, "SnapshotHeader", header);
                 }
-                Part::State | Part::Extras(_) => {}
+                Part::Entry(kind, at) => {
+                    let entry = Value::read(&self.unpacker.state[at])?;
+                    let unwrapped = if kind == Kind::CONFIG_ENTRY { config_request(entry.bytes()) } else { None };
+                    let entry = unwrapped.unwrap_or(entry);
+                    return put_line(out, &type_name(kind), Shown { value: &entry, kind, depth: 0, name: b"" });
+                }
+                Part::Header(_) | Part::Extras(_) => {}
                 Part::Starved => return Ok(Decoded::Starved),
-                Part::End if self.state.is_empty() && self.has_header => return Ok(Decoded::End),
-                Part::End => return Err(ArchiveError::Damaged("state.bin ends within an entry".to_owned())),
+                Part::End => return Ok(Decoded::End),
             }
         }
-    }
-
-    /// The next entry; `None` if it is incomplete.
-    fn next_entry(&mut self) -> Result<Option<(Kind, Value<'_>)>, Malformed> {
-        if !self.has_header {
-            let Some(length) = self.scan.end(&self.state)? else { return Ok(None) };
-            (self.read, self.scan, self.has_header) = (length, Scan::default(), true);
-        }
-        let Some((&number, rest)) = self.state[self.read..].split_first() else { return Ok(None) };
-        let Some(length) = self.scan.end(rest)? else { return Ok(None) };
-        self.read += 1 + length;
-        self.scan = Scan::default();
-        let kind = Kind::from_number(number);
-        let entry = Value::read(&rest[..length])?;
-        let unwrapped = if kind == Kind::CONFIG_ENTRY { config_request(entry.bytes()) } else { None };
-        Ok(Some((kind, unwrapped.unwrap_or(entry))))
     }
 }
 

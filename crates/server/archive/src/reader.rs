@@ -1,8 +1,9 @@
 //! Reads an archive as it arrives.
 
 use std::io;
+use std::ops::Range;
 
-use quorate_base::msgpack::{Malformed, Scan, Value};
+use quorate_base::msgpack::{Malformed, Value};
 use quorate_state::{Header, Record};
 
 use crate::acl::Unfit;
@@ -11,9 +12,6 @@ use crate::container::{Broken, Meta, Part, Unpacker};
 use crate::entry::EntryReader;
 use crate::extras;
 use crate::kind::Kind;
-
-/// The most bytes in one entry. No registration or value that servers accept is larger.
-const ENTRY_BYTES_MAX: usize = 64 << 20;
 
 /// Why an archive can't be restored.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -46,7 +44,7 @@ impl From<Broken> for ArchiveError {
 
 impl From<Malformed> for ArchiveError {
     fn from(malformed: Malformed) -> Self {
-        Self::Damaged(format!("state.bin: {malformed}"))
+        Broken::Malformed(malformed).into()
     }
 }
 
@@ -76,12 +74,6 @@ pub enum Next {
 #[derive(Default)]
 pub struct ArchiveReader {
     unpacker: Unpacker,
-    /// A part of `state.bin`, which was read up to `read`.
-    state: Vec<u8>,
-    read: usize,
-    /// Looks for the end of the value at `read`.
-    scan: Scan,
-    has_header: bool,
     /// Whether all bytes were read, and their checksums match.
     is_verified: bool,
     entries: EntryReader,
@@ -106,23 +98,22 @@ impl ArchiveReader {
     /// Reads on, and appends what is restored to `records`.
     pub fn next(&mut self, records: &mut Vec<Record>) -> Result<Next, ArchiveError> {
         while !self.is_verified {
-            if let Some(entry) = self.next_entry(records)? {
-                return Ok(entry);
-            }
-            self.state.drain(..std::mem::take(&mut self.read));
-            if self.state.len() > ENTRY_BYTES_MAX {
-                return Err(ArchiveError::Damaged(format!("an entry has more than {ENTRY_BYTES_MAX} bytes")));
-            }
-            match self.unpacker.next(&mut self.state)? {
+            match self.unpacker.next()? {
                 Part::Meta(meta) => return Ok(Next::Meta(meta)),
-                Part::State => {}
+                Part::Header(at) => {
+                    let header = Value::read(&self.unpacker.state[at])?;
+                    let last_index = header.fields().find(|(name, _)| *name == b"LastIndex");
+                    let index = last_index.map_or(0, |(_, index)| index.unsigned());
+                    self.entries.last_index = index;
+                    records.push(Record::Header(Header { index, ..Header::default() }));
+                }
+                Part::Entry(kind, at) => return self.read_entry(kind, at, records),
                 Part::Extras(header) => {
                     let damaged = || ArchiveError::Damaged("an extended header of its tar is malformed".to_owned());
                     extras::read(&header, records).ok_or_else(damaged)?;
                 }
                 Part::Starved => return Ok(Next::Starved),
-                Part::End if self.state.is_empty() && self.has_header => self.is_verified = true,
-                Part::End => return Err(ArchiveError::Damaged("state.bin ends within an entry".to_owned())),
+                Part::End => self.is_verified = true,
             }
         }
         let Some(entry) = self.entries.old_intentions.take(self.entries.last_index) else { return Ok(Next::End) };
@@ -131,38 +122,16 @@ impl ArchiveReader {
         Ok(Next::Assembled(entry.len()))
     }
 
-    /// The next entry; `None` if it is incomplete.
-    fn next_entry(&mut self, records: &mut Vec<Record>) -> Result<Option<Next>, ArchiveError> {
-        let rest = &self.state[self.read..];
-        if !self.has_header {
-            let Some(length) = self.scan.end(rest)? else { return Ok(None) };
-            let header = Value::read(&rest[..length])?;
-            let last_index = header.fields().find(|(name, _)| *name == b"LastIndex");
-            let index = last_index.map_or(0, |(_, index)| index.unsigned());
-            self.entries.last_index = index;
-            records.push(Record::Header(Header { index, ..Header::default() }));
-            self.has_header = true;
-            self.advance(length);
-            return self.next_entry(records);
-        }
-        let Some((&number, rest)) = rest.split_first() else { return Ok(None) };
-        let kind = Kind::from_number(number);
-        let Some(length) = self.scan.end(rest)? else { return Ok(None) };
+    fn read_entry(&mut self, kind: Kind, at: Range<usize>, records: &mut Vec<Record>) -> Result<Next, ArchiveError> {
+        let value = &self.unpacker.state[at];
         let left_out = match kind.left_out() {
             Some(what) => Some(what),
-            None => match self.entries.read(kind, &Value::read(&rest[..length])?, length, records) {
+            None => match self.entries.read(kind, &Value::read(value)?, value.len(), records) {
                 Ok(()) => None,
                 Err(Unfit::LeftOut(what)) => Some(what),
                 Err(Unfit::LegacyAnonymous) => return Err(ArchiveError::LegacyAnonymous),
             },
         };
-        let bytes = 1 + length;
-        self.advance(bytes);
-        Ok(Some(Next::Entry { kind, bytes, left_out }))
-    }
-
-    fn advance(&mut self, length: usize) {
-        self.read += length;
-        self.scan = Scan::default();
+        Ok(Next::Entry { kind, bytes: 1 + value.len(), left_out })
     }
 }

@@ -6,8 +6,8 @@ use quorate_state::{AclEntry, ConfigEntry, MANAGEMENT_POLICY, Policy, Stamp};
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
-use super::{ArchiveDecoder, Decoded, ENTRY_BYTES_MAX};
-use crate::container::hex;
+use super::{ArchiveDecoder, Decoded};
+use crate::container::{ENTRY_BYTES_MAX, hex};
 use crate::reader::ArchiveError;
 
 const CATALOG: &[u8] = include_bytes!("../../tests/consul-1.13.snap");
@@ -116,7 +116,7 @@ fn memory_does_not_grow_with_the_archive() {
     decoder.feed(&pack(&state, &state));
     while decoder.next(&mut Vec::new()).unwrap() == Decoded::Line {
         count += 1;
-        assert!(decoder.state.len() < state.len() / 10);
+        assert!(decoder.unpacker.state.len() < state.len() / 10);
     }
     assert_eq!(count, 501);
 }
