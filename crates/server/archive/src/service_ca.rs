@@ -52,9 +52,9 @@ fn write_root(out: &mut Vec<u8>, root: &ServiceRoot) {
     put_root(out, root);
 }
 
-/// Writes a root of the CA.
-pub fn put_root(out: &mut Vec<u8>, root: &ServiceRoot) {
-    let fields = json!({
+/// The fields of a root, except for its times.
+pub fn root_fields(root: &ServiceRoot) -> Json {
+    json!({
         "ID": root.id,
         "Name": root.name,
         "SerialNumber": root.serial_number,
@@ -67,12 +67,16 @@ pub fn put_root(out: &mut Vec<u8>, root: &ServiceRoot) {
         "PrivateKeyBits": root.key_bits,
         "CreateIndex": root.create_index,
         "ModifyIndex": root.modify_index,
-    });
+    })
+}
+
+/// Writes a root of the CA.
+pub fn put_root(out: &mut Vec<u8>, root: &ServiceRoot) {
     let times =
         [("NotBefore", root.not_before_ms), ("NotAfter", root.not_after_ms), ("RotatedOutAt", root.rotated_out_ms)];
     let bytes = |ms: u64| time::bytes(i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(NS_PER_MS));
     let times: Vec<_> = times.into_iter().filter(|(_, ms)| *ms > 0).map(|(name, ms)| (name, bytes(ms))).collect();
-    put_struct(out, &fields, &times);
+    put_struct(out, &root_fields(root), &times);
 }
 
 /// The id under which Consul looks for the key of a configuration. If it finds none, it makes a new root.

@@ -8,5 +8,5 @@ pub use crate::entry::{
 };
 pub use crate::json::{field, given, put, to_json};
 pub use crate::prepared::{fields as query_fields, read as read_query};
-pub use crate::service_ca::{put_root, read_ca_config, read_root};
+pub use crate::service_ca::{put_root, read_ca_config, read_root, root_fields};
 pub use crate::time::{NoTime, bytes as time_bytes, read as read_time};

@@ -1,15 +1,16 @@
 //! Gives an agent its certificate and configuration for an intro token. The messages are protobuf in a string of bytes.
 
+use quorate_archive::structs::root_fields;
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Refusal, calls};
-use quorate_state::{Index, ServiceRoot};
+use quorate_state::ServiceRoot;
 use serde_json::{Value as Json, json};
 
 use super::ca::Roots;
 use super::sign::{Issued, configured_roots, newcomer, ns};
 use crate::access::auto_config::{ACL, GOSSIP, SETTINGS};
 use crate::fields::Binary;
-use crate::protobuf::Type::{Duration as Time, Flag, Message, Number, Repeated, Text};
+use crate::protobuf::Type::{Duration as Time, Embedded, Flag, Message, Number, Repeated, Text};
 use crate::protobuf::{self, Schema};
 use crate::serve::context::{Context, Outcome, Output};
 
@@ -59,7 +60,7 @@ const ROOT: Schema = &[
     (13, "RotatedOutAt", Time),
     (14, "PrivateKeyType", Text),
     (15, "PrivateKeyBits", Number),
-    (16, "RaftIndex", Message(INDEXES)),
+    (16, "RaftIndex", Embedded(INDEXES)),
 ];
 
 const CERTIFICATE: Schema = &[
@@ -70,7 +71,7 @@ const CERTIFICATE: Schema = &[
     (8, "ValidAfter", Time),
     (9, "ValidBefore", Time),
     (10, "EnterpriseMeta", Message(&[])),
-    (11, "RaftIndex", Message(INDEXES)),
+    (11, "RaftIndex", Embedded(INDEXES)),
 ];
 
 const INDEXES: Schema = &[(1, "CreateIndex", Number), (2, "ModifyIndex", Number)];
@@ -124,22 +125,11 @@ fn config(context: &Context, node: &str, file: &Json) -> Json {
 }
 
 fn root(root: &ServiceRoot) -> Json {
-    json!({
-        "ID": root.id,
-        "Name": root.name,
-        "SerialNumber": root.serial_number,
-        "SigningKeyID": root.signing_key_id,
-        "ExternalTrustDomain": root.external_trust_domain,
-        "NotBefore": ns(root.not_before_ms),
-        "NotAfter": ns(root.not_after_ms),
-        "RootCert": root.certificate,
-        "IntermediateCerts": root.intermediates,
-        "Active": root.is_active,
-        "RotatedOutAt": ns(root.rotated_out_ms),
-        "PrivateKeyType": root.key_type,
-        "PrivateKeyBits": root.key_bits,
-        "RaftIndex": indexes(root.create_index, root.modify_index),
-    })
+    let mut fields = root_fields(root);
+    fields["NotBefore"] = ns(root.not_before_ms).into();
+    fields["NotAfter"] = ns(root.not_after_ms).into();
+    fields["RotatedOutAt"] = ns(root.rotated_out_ms).into();
+    fields
 }
 
 fn certificate(node: &str, Issued { chain, certificate, index }: &Issued) -> Json {
@@ -151,10 +141,7 @@ fn certificate(node: &str, Issued { chain, certificate, index }: &Issued) -> Jso
         "ValidAfter": ns(certificate.valid_ms.start),
         "ValidBefore": ns(certificate.valid_ms.end),
         "EnterpriseMeta": {},
-        "RaftIndex": indexes(*index, *index),
+        "CreateIndex": index,
+        "ModifyIndex": index,
     })
-}
-
-fn indexes(created: Index, modified: Index) -> Json {
-    json!({"CreateIndex": created, "ModifyIndex": modified})
 }
