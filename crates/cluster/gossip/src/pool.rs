@@ -93,8 +93,6 @@ pub struct Counters {
     pub flapped: u64,
     /// Messages that were ignored because they can't be read, or can't be true.
     pub refused: u64,
-    /// Answers to queries that had ended.
-    pub late_answers: u64,
 }
 
 /// A member's view of its pool.

@@ -393,7 +393,6 @@ impl Swim {
         if away.is_zero() {
             return;
         }
-        self.counters.absences += 1;
         self.health.worsen(1);
         // There may have been more news than a socket holds.
         if away > self.config.probe_interval * self.config.suspicion_mult {

@@ -111,7 +111,6 @@ impl Pool {
     pub(super) fn hear_response(&mut self, response: Response) {
         let Response { time, id, from, is_ack, payload } = response;
         let Some(running) = self.asking.get_mut(&id).filter(|running| running.time == time) else {
-            self.counters.late_answers += 1;
             return;
         };
         let heard = if is_ack { &mut running.acknowledged } else { &mut running.answered };

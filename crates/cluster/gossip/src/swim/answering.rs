@@ -8,7 +8,6 @@ use crate::wire::message::{Claim, Condition, Message, Ping};
 impl Swim {
     pub(super) fn hear_ping(&mut self, from: SocketAddr, ping: &Ping) {
         if !self.is_for_me(ping) {
-            self.counters.misdirected += 1;
             return;
         }
         let mut answer = vec![Message::Ack { sequence: ping.sequence, payload: self.ack_payload.clone() }];

@@ -7,19 +7,8 @@ pub struct Counters {
     pub refused: u64,
     /// Members that were ignored because there are [`MEMBERS_MAX`](super::MEMBERS_MAX).
     pub table_full: u64,
-    /// Pings that were meant for a different member.
-    pub misdirected: u64,
-    /// Members that did not answer in any way.
-    pub probes_failed: u64,
-    /// Probes that were skipped because too many were in progress.
-    pub probes_dropped: u64,
     /// Probes at a slower pace, because this member has problems.
     pub degraded_probes: u64,
-    /// Members that did not answer a datagram in time, but did answer over a stream. Many of them mean that datagrams
-    /// get lost.
-    pub reached_by_stream: u64,
-    /// Pings for others that were skipped because too many were in progress.
-    pub relays_dropped: u64,
     /// Alive messages received.
     pub heard_alive: u64,
     /// News that a member is dead or has left.
@@ -28,10 +17,6 @@ pub struct Counters {
     pub suspected: u64,
     /// Suspects that were declared dead with too few confirmations.
     pub degraded_timeouts: u64,
-    /// How often this member refuted a claim.
-    pub refuted: u64,
     /// Rumours that were dropped because the queue was full.
     pub rumours_dropped: u64,
-    /// How often this member was absent.
-    pub absences: u64,
 }

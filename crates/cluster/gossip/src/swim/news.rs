@@ -276,7 +276,6 @@ impl Swim {
         if incarnation >= self.incarnation {
             // Maybe the others are right, and this member is slow.
             self.health.worsen(1);
-            self.counters.refuted += 1;
             let is_plausible = incarnation <= self.incarnation.saturating_add(INCARNATIONS_AHEAD_MAX);
             self.describe_me(if is_plausible { incarnation } else { self.incarnation });
         } else if self.clock.now() >= self.described_at + REPEAT_AFTER {

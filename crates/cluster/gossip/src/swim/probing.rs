@@ -130,7 +130,6 @@ impl Swim {
             return;
         }
         if self.probes.running.len() >= PROBES_MAX {
-            self.counters.probes_dropped += 1;
             return;
         }
         let now = self.clock.now();
@@ -219,7 +218,6 @@ impl Swim {
     }
 
     fn give_up(&mut self, probe: Probe) {
-        self.counters.probes_failed += 1;
         if probe.stage == Stage::ThroughOthers {
             // If the expected nacks are missing too, the problem may be local.
             self.health.worsen(if probe.has_helpers { probe.silent_helpers } else { 1 });
@@ -252,7 +250,6 @@ impl Swim {
     pub(super) fn hear_stream_answer(&mut self, sequence: u32) {
         if self.probes.take(sequence).is_some() {
             self.health.improve();
-            self.counters.reached_by_stream += 1;
         }
     }
 }

@@ -56,7 +56,6 @@ impl Swim {
             return;
         }
         if self.relays.running.len() >= RELAYS_MAX {
-            self.counters.relays_dropped += 1;
             return;
         }
         let sequence = self.probes.next_sequence();
