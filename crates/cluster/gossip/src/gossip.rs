@@ -41,12 +41,13 @@ use crate::wire::message::Name;
 use crate::wire::serf::{Event, LamportTime, Question, Status, Tags, encode_key};
 use shared::Shared;
 
+pub use crate::pool::Response;
 pub use capacity::HELD_BYTES_MAX;
 pub use events::Events;
 pub use joining::JoinError;
 pub use keys::KeyReport;
 pub use owner::{JoinProblem, Owner, Preview, Previewed};
-pub use queries::{Response, Responses};
+pub use queries::Responses;
 pub use saving::FILE as MEMBERS_FILE;
 pub use settings::{Limits, Settings, StartError};
 

@@ -59,7 +59,7 @@ pub use asking::{AskError, QUERIES_MAX};
 pub use config::{CLUSTER_TAG, Config, DATACENTER_TAG, ID_TAG, RECONNECT_TIMEOUT_TAG};
 pub use leaving::UnknownMember;
 pub use member::Member;
-pub use query::{Ask, Asked, QUERY_TIMEOUT_MAX, QueryId};
+pub use query::{Ask, Asked, QUERY_TIMEOUT_MAX, QueryId, Response};
 pub use report::Report;
 pub use saved::{SAVED_MEMBERS_MAX, SavedState, SavedStateError};
 pub use serf_snapshot::SerfSnapshot;

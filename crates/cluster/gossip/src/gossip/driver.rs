@@ -12,9 +12,8 @@ use tokio::sync::{broadcast, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::locked;
-use super::queries::Response;
 use super::shared::{Shared, Warning, stopped};
-use crate::pool::{Asked, Effect, Member, QueryId, Report};
+use crate::pool::{Asked, Effect, Member, QueryId, Report, Response};
 use crate::wire::codec;
 use crate::wire::message::Message;
 use crate::wire::packet;
@@ -164,10 +163,7 @@ impl Driver {
                 let answer = async move { Some(shared.keys.answer(&shared.host, question, key).await.encode()) };
                 self.answer(asked, answer);
             }
-            Report::Acknowledged { query, from } => self.pass_on_response(query, Response::Received(from)),
-            Report::Answered { query, from, payload } => {
-                self.pass_on_response(query, Response::Answered(from, payload));
-            }
+            Report::Responded(query, response) => self.pass_on_response(query, response),
             Report::QueryEnded(query) => drop(locked(&shared.askers).remove(&query)),
             Report::Rejoin(address) => shared.spawn(shared.clone().rejoin(address)),
             Report::Departed => tracing::info!("left the pool"),

@@ -1,22 +1,11 @@
 //! Responses to this member's queries.
 
-use bytes::Bytes;
 use tokio::sync::mpsc;
 
-use crate::pool::QueryId;
-use crate::wire::message::Name;
+use crate::pool::{QueryId, Response};
 
 /// The maximum number of buffered answers per query. Any more are dropped and counted.
 pub(super) const ANSWERS_WAITING_MAX: usize = 8_192;
-
-/// A member's response to a query.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Response {
-    /// It has received the query.
-    Received(Name),
-    /// It answers.
-    Answered(Name, Bytes),
-}
 
 /// The answers to a query, as they come.
 #[derive(Debug)]

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::query::{Ask, Purpose, QUERY_TIMEOUT_MAX, QueryId};
+use super::query::{Ask, Purpose, QUERY_TIMEOUT_MAX, QueryId, Response};
 use super::report::Report;
 use super::{Pool, filter};
 use crate::swim::{Class, MEMBERS_MAX, TooLong};
 use crate::wire::message::Name;
-use crate::wire::serf::{LamportTime, Message, Query, Response};
+use crate::wire::serf::{self, LamportTime, Message, Query};
 
 /// The maximum number of queries of this member in progress.
 pub const QUERIES_MAX: usize = 64;
@@ -52,7 +52,7 @@ pub(super) struct Running {
 pub(super) type Queries = BTreeMap<QueryId, Running>;
 
 impl Pool {
-    /// Asks the members. [`Report::Acknowledged`], [`Report::Answered`] and finally [`Report::QueryEnded`] follow.
+    /// Asks the members. [`Report::Responded`] and finally [`Report::QueryEnded`] follow.
     pub fn ask(&mut self, now: Duration, ask: Ask) -> Result<QueryId, AskError> {
         filter::check(&ask.filters)?;
         let id = self.begin_query(now, ask, Purpose::Owner)?;
@@ -108,8 +108,8 @@ impl Pool {
     }
 
     /// Counts each member's answer once.
-    pub(super) fn hear_response(&mut self, response: Response) {
-        let Response { time, id, from, is_ack, payload } = response;
+    pub(super) fn hear_response(&mut self, response: serf::Response) {
+        let serf::Response { time, id, from, is_ack, payload } = response;
         let Some(running) = self.asking.get_mut(&id).filter(|running| running.time == time) else {
             return;
         };
@@ -120,8 +120,8 @@ impl Pool {
         }
         match &mut running.purpose {
             Purpose::Name(votes) => votes.count(&payload),
-            Purpose::Owner if is_ack => self.report(Report::Acknowledged { query: id, from }),
-            Purpose::Owner => self.report(Report::Answered { query: id, from, payload }),
+            Purpose::Owner if is_ack => self.report(Report::Responded(id, Response::Received(from))),
+            Purpose::Owner => self.report(Report::Responded(id, Response::Answered(from, payload))),
         }
     }
 

@@ -48,6 +48,15 @@ pub struct Asked {
     pub(super) relay_factor: u8,
 }
 
+/// A member's response to a query.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Response {
+    /// It has received the query.
+    Received(Name),
+    /// It answers.
+    Answered(Name, Bytes),
+}
+
 /// What a query is for.
 pub(super) enum Purpose {
     Owner,

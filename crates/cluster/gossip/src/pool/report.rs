@@ -3,10 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use bytes::Bytes;
-
 use super::member::Member;
-use super::query::{Asked, QueryId};
+use super::query::{Asked, QueryId, Response};
 use crate::keyring::Key;
 use crate::wire::message::Name;
 use crate::wire::serf::{Event, LamportTime, Question};
@@ -53,22 +51,8 @@ pub enum Report {
         asked: Asked,
     },
 
-    /// A member has received a query from this member.
-    Acknowledged {
-        /// The query.
-        query: QueryId,
-        /// The member.
-        from: Name,
-    },
-    /// A member has answered a query from this member.
-    Answered {
-        /// The query.
-        query: QueryId,
-        /// The member.
-        from: Name,
-        /// Its answer.
-        payload: Bytes,
-    },
+    /// A member has responded to a query from this member.
+    Responded(QueryId, Response),
     /// A query has timed out.
     QueryEnded(QueryId),
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use quorate_gossip::pool::{Member, Report};
+use quorate_gossip::pool::{Member, Report, Response};
 use quorate_gossip::wire::serf::KeyAnswer;
 
 use crate::pools::world::World;
@@ -63,8 +63,8 @@ impl World {
                 self.pool(name).answer(now, asked, answer.encode()).unwrap();
                 format!("{question:?} {key:?}")
             }
-            Report::Acknowledged { from, .. } => format!("{from} confirms"),
-            Report::Answered { from, payload, .. } => format!("{from} answers {payload:?}"),
+            Report::Responded(_, Response::Received(from)) => format!("{from} confirms"),
+            Report::Responded(_, Response::Answered(from, payload)) => format!("{from} answers {payload:?}"),
             Report::QueryEnded(_) => "its query ended".to_owned(),
             Report::Rejoin(through) => {
                 let other = self.hosts.iter().find(|(_, host)| host.address == through).map(|(name, _)| name.clone());
