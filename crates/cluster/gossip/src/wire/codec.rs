@@ -5,7 +5,7 @@ use bytes::Bytes;
 use quorate_base::msgpack::put_map;
 
 use super::fields::{
-    Fields, Malformed, put_bytes_field, put_flag_field, put_host_field, put_number_field, put_text_field,
+    Fields, Malformed, put_bytes_field, put_flag_field, put_head, put_host_field, put_number_field, put_text_field,
 };
 use super::kind;
 use super::message::{Alive, Claim, Condition, IndirectPing, Message, NodeState, Ping, Source};
@@ -111,11 +111,6 @@ pub(super) fn node_state(fields: &Fields<'_>) -> Result<NodeState, Malformed> {
         _ => return Err(Malformed::Field("State")),
     };
     Ok(NodeState { node: alive(fields, "Name")?, condition })
-}
-
-fn put_head(out: &mut Vec<u8>, kind: u8, fields: usize) {
-    out.push(kind);
-    put_map(out, fields);
 }
 
 pub(super) fn put_ping(out: &mut Vec<u8>, ping: &Ping) {

@@ -6,7 +6,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
-use quorate_base::msgpack::{self, Scan, Value, put_bool, put_text, put_unsigned};
+use quorate_base::msgpack::{self, Scan, Value, put_bool, put_map, put_text, put_unsigned};
 
 use super::message::{META_BYTES_MAX, Name, Versions};
 
@@ -47,6 +47,12 @@ impl<'a> Fields<'a> {
     /// Reads the struct at the start of `bytes`.
     pub(super) fn read(mut bytes: &'a [u8]) -> Result<Self, Malformed> {
         Self::next(&mut bytes)
+    }
+
+    /// Reads the struct that follows the byte `kind`.
+    pub(super) fn after(kind: u8, bytes: &'a [u8]) -> Result<Self, Malformed> {
+        let (&first, rest) = bytes.split_first().ok_or(Malformed::Short)?;
+        if first == kind { Self::read(rest) } else { Err(Malformed::Kind(first)) }
     }
 
     /// Reads the struct at the start of `rest` and leaves what follows it.
@@ -180,6 +186,12 @@ pub(super) fn entries<'v, 'a>(value: &'v Value<'a>) -> Option<&'v [(Value<'a>, V
         Value::Map(entries) => Some(entries),
         _ => None,
     }
+}
+
+/// Writes the kind of a message, and how many fields follow.
+pub(super) fn put_head(out: &mut Vec<u8>, kind: u8, fields: usize) {
+    out.push(kind);
+    put_map(out, fields);
 }
 
 /// Writes the name of a field. Its value must follow.

@@ -9,10 +9,9 @@
 //! ```
 
 use bytes::Bytes;
-use quorate_base::msgpack::put_map;
 
 use super::codec::{decode, node_state, put_ack, put_error, put_node_state, put_ping};
-use super::fields::{Fields, Malformed, put_flag_field, put_number_field};
+use super::fields::{Fields, Malformed, put_flag_field, put_head, put_number_field};
 use super::kind;
 use super::message::{Exchange, Message, NodeState, Ping};
 
@@ -46,8 +45,7 @@ impl Frame {
             Self::Ack { sequence } => put_ack(&mut out, *sequence, &[]),
             Self::Exchange(exchange) => put_exchange(&mut out, exchange),
             Self::User(content) => {
-                out.push(kind::USER);
-                put_map(&mut out, 1);
+                put_head(&mut out, kind::USER, 1);
                 put_number_field(&mut out, "UserMsgLen", content.len() as u64);
                 out.extend_from_slice(content);
             }
@@ -73,8 +71,7 @@ impl Frame {
 }
 
 fn put_exchange(out: &mut Vec<u8>, exchange: &Exchange) {
-    out.push(kind::EXCHANGE);
-    put_map(out, 3);
+    put_head(out, kind::EXCHANGE, 3);
     put_flag_field(out, "Join", exchange.is_join);
     put_number_field(out, "Nodes", exchange.nodes.len() as u64);
     put_number_field(out, "UserStateLen", exchange.user_state.len() as u64);

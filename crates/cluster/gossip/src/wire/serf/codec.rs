@@ -7,8 +7,8 @@ use quorate_base::msgpack::{Value, put_list, put_map, put_text};
 
 use super::{EVENT_BYTES_MAX, Event, Filter, Message, Query, Response};
 use crate::wire::fields::{
-    self, Fields, Malformed, next_value, put_bytes, put_bytes_field, put_flag_field, put_host_field, put_name, put_nil,
-    put_number_field, put_text_field,
+    self, Fields, Malformed, next_value, put_bytes, put_bytes_field, put_flag_field, put_head, put_host_field,
+    put_name, put_nil, put_number_field, put_text_field,
 };
 
 const LEAVE: u8 = 0;
@@ -97,11 +97,6 @@ impl Message {
             }
         })
     }
-}
-
-pub(super) fn put_head(out: &mut Vec<u8>, kind: u8, fields: usize) {
-    out.push(kind);
-    put_map(out, fields);
 }
 
 pub(super) fn put_event(out: &mut Vec<u8>, event: &Event) {

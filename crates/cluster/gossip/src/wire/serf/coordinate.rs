@@ -28,10 +28,7 @@ pub fn encode_coordinate(coordinate: &Coordinate) -> Bytes {
 /// Reads the payload of an acknowledgement. All numbers in it are finite. Coordinates with a different number of
 /// dimensions can't be compared with ours, so they are refused.
 pub fn decode_coordinate(payload: &[u8]) -> Result<Coordinate, Malformed> {
-    let [VERSION, content @ ..] = payload else {
-        return Err(payload.first().map_or(Malformed::Short, |version| Malformed::Kind(*version)));
-    };
-    let mut fields = Fields::read(content)?;
+    let mut fields = Fields::after(VERSION, payload)?;
     let position: Option<Vec<f64>> = fields.list("Vec")?.iter().map(finite).collect();
     let field = |name| finite(fields.value(name)).ok_or(Malformed::Field(name));
     Ok(Coordinate {

@@ -6,11 +6,12 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 use quorate_base::msgpack::{put_list, put_map, put_text};
 
-use super::codec::{CONFLICT_ANSWER, KEY, KEY_ANSWER, put_head};
+use super::codec::{CONFLICT_ANSWER, KEY, KEY_ANSWER};
 use super::tags::Tags;
 use crate::keyring::{Key, Keyring};
 use crate::wire::fields::{
-    self, Fields, Malformed, put_flag_field, put_host_field, put_name, put_nil, put_number_field, put_text_field,
+    self, Fields, Malformed, put_flag_field, put_head, put_host_field, put_name, put_nil, put_number_field,
+    put_text_field,
 };
 use crate::wire::message::{Name, Versions};
 
@@ -67,7 +68,7 @@ pub fn encode_key(key: Option<&Key>) -> Bytes {
 
 /// Reads the payload of a question about a key.
 pub fn decode_key(payload: &[u8]) -> Result<Option<Key>, Malformed> {
-    let fields = content(payload, KEY)?;
+    let fields = Fields::after(KEY, payload)?;
     match fields.bytes("Key")? {
         [] => Ok(None),
         key => Key::new(key).map(Some).map_err(|_| Malformed::Field("Key")),
@@ -114,7 +115,7 @@ impl KeyAnswer {
 
     /// Decodes it from bytes.
     pub fn decode(payload: &[u8]) -> Result<Self, Malformed> {
-        let mut fields = content(payload, KEY_ANSWER)?;
+        let mut fields = Fields::after(KEY_ANSWER, payload)?;
         let key = |text| Key::from_base64(text).ok();
         let keys = fields.list("Keys")?.iter().map(|value| fields::text(value).and_then(key)).collect::<Option<_>>();
         let primary = match fields.text("PrimaryKey")? {
@@ -204,7 +205,7 @@ impl NamedMember {
         if let [CONFLICT_ANSWER, fields::NIL, ..] = payload {
             return Ok(None);
         }
-        let fields = content(payload, CONFLICT_ANSWER)?;
+        let fields = Fields::after(CONFLICT_ANSWER, payload)?;
         let mut versions = Versions::default();
         for (version, name) in versions.iter_mut().zip(VERSIONS) {
             *version = fields.number(name)?;
@@ -221,13 +222,5 @@ impl NamedMember {
         let node = fields.subject("Name")?;
         let address = fields.address("Addr", "Port")?;
         Ok(Some(Self { node, address, tags, status, versions }))
-    }
-}
-
-fn content(payload: &[u8], expected: u8) -> Result<Fields<'_>, Malformed> {
-    match payload.split_first() {
-        Some((kind, fields)) if *kind == expected => Fields::read(fields),
-        Some((kind, _)) => Err(Malformed::Kind(*kind)),
-        None => Err(Malformed::Short),
     }
 }

@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use quorate_base::msgpack::{Value, put_list, put_map, put_text, put_unsigned};
 
-use super::codec::{STATE, event, put_event, put_head};
+use super::codec::{STATE, event, put_event};
 use super::{Event, LamportTime};
-use crate::wire::fields::{self, Fields, Malformed, entries, put_name, put_number_field};
+use crate::wire::fields::{self, Fields, Malformed, entries, put_head, put_name, put_number_field};
 use crate::wire::message::Name;
 
 /// Serf's part of an exchange.
@@ -59,10 +59,7 @@ impl State {
 
     /// Decodes it from bytes.
     pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
-        let [STATE, content @ ..] = bytes else {
-            return Err(bytes.first().map_or(Malformed::Short, |kind| Malformed::Kind(*kind)));
-        };
-        let mut fields = Fields::read(content)?;
+        let mut fields = Fields::after(STATE, bytes)?;
         let left = fields.list("LeftMembers")?.iter().map(fields::member).collect::<Option<_>>();
         let change = |(node, time): &(Value<'_>, Value<'_>)| Some((fields::member(node)?, fields::number(time)?));
         let changes = entries(fields.value("StatusLTimes")).and_then(|all| all.iter().map(change).collect());
