@@ -47,9 +47,9 @@ impl Keys {
             return KeyAnswer { message, ..KeyAnswer::default() };
         }
         let changed = match (question, key) {
-            (Question::InstallKey, Some(key)) => self.change(host, |keys| keys.install(key)).await,
-            (Question::UseKey, Some(key)) => self.change(host, |keys| keys.make_primary(&key)).await,
-            (Question::RemoveKey, Some(key)) => self.change(host, |keys| keys.remove(&key)).await,
+            (Question::InstallKey, Some(key)) => self.change(host, key, Keyring::install).await,
+            (Question::UseKey, Some(key)) => self.change(host, key, |keys, key| keys.make_primary(&key)).await,
+            (Question::RemoveKey, Some(key)) => self.change(host, key, |keys, key| keys.remove(&key)).await,
             (Question::ListKeys, _) => return KeyAnswer::listing(&self.current()),
             _ => Err("the query has no key".to_owned()),
         };
@@ -60,11 +60,12 @@ impl Keys {
     async fn change(
         &self,
         host: &Host,
-        change: impl FnOnce(&mut Keyring) -> Result<(), KeyringError>,
+        key: Key,
+        change: fn(&mut Keyring, Key) -> Result<(), KeyringError>,
     ) -> Result<(), String> {
         let _turn = self.turn.lock().await;
         let mut keyring = Keyring::clone(&self.current());
-        change(&mut keyring).map_err(|error| error.to_string())?;
+        change(&mut keyring, key).map_err(|error| error.to_string())?;
         let keyring = Arc::new(keyring);
         if let Some(directory) = self.directory.clone() {
             let disk = host.disk.clone();
