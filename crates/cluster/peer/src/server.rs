@@ -1,6 +1,5 @@
 //! Accepts connections from other nodes and answers their calls.
 
-use std::convert::Infallible;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::pin::pin;
@@ -10,7 +9,7 @@ use std::time::Duration;
 use quorate_base::clients::Clients;
 use quorate_base::network::{self, Listener};
 use quorate_base::throttle::LogThrottle;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::accept::{Accepted, ConsulSession, Greeted, Greeter, NotAccepted};
@@ -34,9 +33,8 @@ const GREETINGS_MAX: usize = 1_024;
 /// Accepts connections until it is stopped or dropped.
 pub struct Server {
     address: SocketAddr,
+    /// The listener and each connection hold a receiver, so the channel closes when all of them have ended.
     stage: watch::Sender<Stage>,
-    /// Closes when all connections have ended.
-    ended: mpsc::Receiver<Infallible>,
 }
 
 /// The server's shutdown stage.
@@ -85,9 +83,8 @@ impl Server {
             local: local.clone(),
         });
         let stage = watch::Sender::new(Stage::Running);
-        let (end, ended) = mpsc::channel(1);
-        local.host.spawn(inner.accept(listener, stage.subscribe(), end));
-        Ok(Self { address, stage, ended })
+        local.host.spawn(inner.accept(listener, stage.subscribe()));
+        Ok(Self { address, stage })
     }
 
     /// Where it listens.
@@ -97,13 +94,12 @@ impl Server {
 
     /// Stops: refuses new connections, tells the callers to make no more calls here, and gives those in progress some
     /// time. Callers learn whether each call was accepted.
-    pub async fn stop(mut self, grace: Duration) {
+    pub async fn stop(self, grace: Duration) {
         self.stage.send_replace(Stage::Closing);
-        // Nothing is ever sent, so this waits until the last connection has ended.
-        if timeout(grace, self.ended.recv()).await.is_err() {
+        if timeout(grace, self.stage.closed()).await.is_err() {
             self.stage.send_replace(Stage::Over);
             // Now they end immediately, and the port is free.
-            self.ended.recv().await;
+            self.stage.closed().await;
         }
     }
 }
@@ -115,12 +111,7 @@ async fn reached(stages: &mut watch::Receiver<Stage>, stage: Stage) {
 }
 
 impl Inner {
-    async fn accept(
-        self: Arc<Self>,
-        mut listener: Box<dyn Listener>,
-        mut stages: watch::Receiver<Stage>,
-        end: mpsc::Sender<Infallible>,
-    ) {
+    async fn accept(self: Arc<Self>, mut listener: Box<dyn Listener>, mut stages: watch::Receiver<Stage>) {
         loop {
             let next = async {
                 let greeting = self.greetings.clone().acquire_owned().await.map_err(io::Error::other)?;
@@ -134,13 +125,7 @@ impl Inner {
             match next {
                 Ok((greeting, accepted)) => {
                     self.local.metrics.accepted.increment();
-                    let inner = self.clone();
-                    let stages = stages.clone();
-                    let end = end.clone();
-                    self.local.host.spawn(async move {
-                        inner.serve(accepted, greeting, stages).await;
-                        drop(end);
-                    });
+                    self.local.host.spawn(self.clone().serve(accepted, greeting, stages.clone()));
                 }
                 Err(error) => {
                     // This is about no address in particular.
@@ -155,7 +140,7 @@ impl Inner {
 
     /// Serves one connection to its end.
     async fn serve(
-        &self,
+        self: Arc<Self>,
         (stream, address): network::Accepted,
         greeting: OwnedSemaphorePermit,
         mut stages: watch::Receiver<Stage>,
