@@ -80,12 +80,6 @@ pub trait Handler: Send + Sync + 'static {
     }
 }
 
-/// What all connections of a listener share.
-pub(crate) struct Shared {
-    pub(crate) local: Arc<Local>,
-    pub(crate) handler: Arc<dyn Handler>,
-}
-
 /// The answering end of a connection.
 pub(crate) struct Inbound {
     inner: Mutex<Inner>,
@@ -93,7 +87,8 @@ pub(crate) struct Inbound {
     opened_at: Instant,
     peer: Arc<Peer>,
     quota: Arc<Quota>,
-    shared: Arc<Shared>,
+    local: Arc<Local>,
+    handler: Arc<dyn Handler>,
 }
 
 struct Inner {
@@ -118,7 +113,7 @@ struct Work {
 }
 
 impl Inbound {
-    pub(crate) fn new(shared: Arc<Shared>, peer: Peer, quota: Arc<Quota>) -> Arc<Self> {
+    pub(crate) fn new(local: Arc<Local>, handler: Arc<dyn Handler>, peer: Peer, quota: Arc<Quota>) -> Arc<Self> {
         let answerer = Answerer::new(Duration::ZERO, quota.calls_per_connection_max(), quota.budget(peer.address.ip()));
         Arc::new(Self {
             inner: Mutex::new(Inner { answerer, running: BTreeMap::new() }),
@@ -126,7 +121,8 @@ impl Inbound {
             opened_at: Instant::now(),
             peer: Arc::new(peer),
             quota,
-            shared,
+            local,
+            handler,
         })
     }
 
@@ -169,14 +165,13 @@ impl Inbound {
         let from = self.peer.clone();
         let kind = opening.kind;
         let request = Request { from, kind, deadline, body: message.bytes, _charge: message.charge };
-        let Shared { local, handler } = &*self.shared;
-        let timing = local.metrics.requests.begin(opening.is_urgent);
+        let timing = self.local.metrics.requests.begin(opening.is_urgent);
         let answer = async {
             match progress {
-                None => handler.call(request).await.map(Some),
+                None => self.handler.call(request).await.map(Some),
                 Some(progress) => {
                     let stream = CallStream::new(self.clone(), call, deadline, progress);
-                    handler.stream(request, stream).await.map(|()| None)
+                    self.handler.stream(request, stream).await.map(|()| None)
                 }
             }
         };
@@ -232,7 +227,7 @@ impl End for Arc<Inbound> {
         let begins = self.dispatch(&mut inner);
         drop(inner);
         for work in begins {
-            self.shared.local.host.spawn(self.clone().work(work));
+            self.local.host.spawn(self.clone().work(work));
         }
         received
     }

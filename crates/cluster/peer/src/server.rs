@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::accept::{Accepted, ConsulSession, Greeted, Greeter, NotAccepted};
 use crate::drive::drive;
 use crate::identity::{Identity, Role};
-use crate::inbound::{Handler, Inbound, Shared};
+use crate::inbound::{Handler, Inbound};
 use crate::links::Links;
 use crate::local::{Local, changed};
 use crate::machine::Ended;
@@ -56,7 +56,7 @@ struct Inner {
     /// A permit for each handshake in progress, and how many of them each address has.
     greetings: Arc<Semaphore>,
     greeting_addresses: Arc<Clients>,
-    shared: Arc<Shared>,
+    handler: Arc<dyn Handler>,
     warnings: LogThrottle<IpAddr>,
     started_at: Instant,
 }
@@ -77,7 +77,7 @@ impl Server {
             greeting_timeout: limits.greeting_timeout,
             greetings: Arc::new(Semaphore::new(GREETINGS_MAX)),
             greeting_addresses: Arc::new(Clients::new(limits.connections_per_address_max)),
-            shared: Arc::new(Shared { local: local.clone(), handler }),
+            handler,
             warnings: LogThrottle::new(WARNING_INTERVAL),
             started_at: Instant::now(),
             local: local.clone(),
@@ -210,7 +210,7 @@ impl Inner {
         mut stages: watch::Receiver<Stage>,
         mut identities: watch::Receiver<Identity>,
     ) -> Ended {
-        let inbound = Inbound::new(self.shared.clone(), peer, quota);
+        let inbound = Inbound::new(self.local.clone(), self.handler.clone(), peer, quota);
         let mut driven = pin!(drive(stream, &inbound, &self.local.metrics));
         let reason = tokio::select! {
             ended = &mut driven => Err(ended),
