@@ -163,15 +163,7 @@ impl Outbound {
         let mut inner = self.lock();
         self.set_over();
         for (call, outcome) in inner.caller.end() {
-            let error = CallError::Lost { reason: ended.to_string(), outcome };
-            match inner.waiting.remove(&call) {
-                Some(Waiting::Message(sender)) => drop(sender.send(Err(error))),
-                Some(Waiting::Stream { progress, .. }) => {
-                    progress.notify_one();
-                    inner.waiting.insert(call, Waiting::Stream { progress, error: Some(error) });
-                }
-                None => {}
-            }
+            inner.deliver(call, Err(CallError::Lost { reason: ended.to_string(), outcome }));
         }
     }
 
@@ -196,18 +188,10 @@ impl Outbound {
     fn dispatch(&self, inner: &mut Inner) {
         for event in inner.caller.events() {
             match event {
-                Event::Answered { call, answer } => match inner.waiting.remove(&call) {
+                Event::Answered { call, answer } => {
                     // The answer's charge ends here: the caller now owns the memory.
-                    Some(Waiting::Message(sender)) => {
-                        drop(sender.send(answer.map(|answer| answer.bytes).map_err(CallError::from)));
-                    }
-                    Some(Waiting::Stream { progress, .. }) => {
-                        progress.notify_one();
-                        let error = answer.err().map(CallError::from);
-                        inner.waiting.insert(call, Waiting::Stream { progress, error });
-                    }
-                    None => {}
-                },
+                    inner.deliver(call, answer.map(|answer| answer.bytes).map_err(CallError::from));
+                }
                 Event::Progress { call } => {
                     if let Some(Waiting::Stream { progress, .. }) = inner.waiting.get(&call) {
                         progress.notify_one();
@@ -215,6 +199,20 @@ impl Outbound {
                 }
                 Event::Closing => self.set_over(),
             }
+        }
+    }
+}
+
+impl Inner {
+    /// Tells whoever waits for a call how it has ended.
+    fn deliver(&mut self, call: u64, answer: Result<Bytes, CallError>) {
+        match self.waiting.remove(&call) {
+            Some(Waiting::Message(sender)) => drop(sender.send(answer)),
+            Some(Waiting::Stream { progress, .. }) => {
+                progress.notify_one();
+                self.waiting.insert(call, Waiting::Stream { progress, error: answer.err() });
+            }
+            None => {}
         }
     }
 }
