@@ -1,7 +1,6 @@
 //! What an operator can see of the connections between nodes.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use quorate_base::metrics::{Counter, MetricName, Registry, Sample};
 use tokio::time::Instant;
@@ -141,30 +140,20 @@ impl Drop for Timing<'_> {
     }
 }
 
-/// Counts what is open.
-pub(crate) struct Open(Arc<AtomicUsize>);
+/// Counts what is open, by the references besides its own.
+pub(crate) struct Open(Arc<()>);
 
 impl Open {
     fn new(registry: &Registry, name: MetricName) -> Self {
-        let count = Arc::new(AtomicUsize::new(0));
+        let own = Arc::new(());
         let gauge = registry.gauge(name);
-        let read = count.clone();
-        registry.before_reading(move || gauge.set(read.load(Ordering::Relaxed) as f64));
-        Self(count)
+        let all = Arc::downgrade(&own);
+        registry.before_reading(move || gauge.set(all.strong_count().saturating_sub(1) as f64));
+        Self(own)
     }
 
     /// Counts one more, until the returned value is dropped.
-    pub(crate) fn enter(&self) -> Entered {
-        self.0.fetch_add(1, Ordering::Relaxed);
-        Entered(self.0.clone())
-    }
-}
-
-/// Counts as open until dropped.
-pub(crate) struct Entered(Arc<AtomicUsize>);
-
-impl Drop for Entered {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::Relaxed);
+    pub(crate) fn enter(&self) -> Arc<()> {
+        self.0.clone()
     }
 }
