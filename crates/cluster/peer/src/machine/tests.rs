@@ -122,7 +122,24 @@ impl Pair {
         let words: Vec<&str> = line.split(' ').collect();
         let number = |position: usize| words[position].parse::<u64>().unwrap();
         let bytes = |position: usize| Bytes::from(vec![b'.'; number(position) as usize]);
-        Some(match words[0] {
+        match words[0] {
+            "answer" => self.answerer.answer(number(1), Ok(bytes(2))),
+            "refuse" => self.answerer.answer(number(1), Err(Refusal::Refused("no".to_owned()))),
+            "finish" if words[1] == "caller" => self.caller.finish(number(2)),
+            "finish" => self.answerer.finish(number(2)),
+            "monitor" => self.caller.monitor(self.now, Some(Duration::from_millis(number(1)))),
+            "close" if words[1] == "caller" => self.caller.close(),
+            "close" => self.answerer.close("the node is stopping"),
+            "new" => *self = Self::new(),
+            _ => return Some(self.run_with_output(&words)),
+        }
+        None
+    }
+
+    fn run_with_output(&mut self, words: &[&str]) -> String {
+        let number = |position: usize| words[position].parse::<u64>().unwrap();
+        let bytes = |position: usize| Bytes::from(vec![b'.'; number(position) as usize]);
+        match words[0] {
             "call" => {
                 let is_urgent = words.contains(&"urgent");
                 let is_stream = words.contains(&"stream");
@@ -134,24 +151,8 @@ impl Pair {
                 }
             }
             "give-up" => format!("{:?}\n", self.caller.give_up(number(1))),
-            "answer" => {
-                self.answerer.answer(number(1), Ok(bytes(2)));
-                return None;
-            }
-            "refuse" => {
-                self.answerer.answer(number(1), Err(Refusal::Refused("no".to_owned())));
-                return None;
-            }
             "push" if words[1] == "caller" => format!("{:?}\n", self.caller.push(number(2), &bytes(3))),
             "push" => format!("{:?}\n", self.answerer.push(number(2), &bytes(3))),
-            "finish" if words[1] == "caller" => {
-                self.caller.finish(number(2));
-                return None;
-            }
-            "finish" => {
-                self.answerer.finish(number(2));
-                return None;
-            }
             "read" => {
                 let is_caller = words[1] == "caller";
                 match if is_caller { self.caller.read(number(2)) } else { self.answerer.read(number(2)) } {
@@ -159,23 +160,7 @@ impl Pair {
                     read => format!("{read:?}\n"),
                 }
             }
-            "monitor" => {
-                self.caller.monitor(self.now, Some(Duration::from_millis(number(1))));
-                return None;
-            }
-            "close" if words[1] == "caller" => {
-                self.caller.close();
-                return None;
-            }
-            "close" => {
-                self.answerer.close("the node is stopping");
-                return None;
-            }
             "lose" => self.caller.end().iter().map(|(call, outcome)| format!("call {call}: {outcome:?}\n")).collect(),
-            "new" => {
-                *self = Self::new();
-                return None;
-            }
             "send" => self.send(),
             "reply" => self.reply(),
             "carry" => self.carry(),
@@ -186,7 +171,7 @@ impl Pair {
                 format!("{:?}\n", self.answerer.check(self.now))
             }
             word => panic!("{word}?"),
-        })
+        }
     }
 }
 
