@@ -46,7 +46,6 @@ pub use self::autopilot::AutopilotSettings;
 pub use self::certificates::{CertificateSettings, IntroductionSettings};
 pub use self::cluster::{ClusterSettings, PortsNeeded};
 pub use self::connect::ConnectSettings;
-pub use self::coordinates::CoordinateSettings;
 pub use self::dns::DnsSettings;
 pub use self::entries::EntrySettings;
 pub use self::failover::{ApiSettings, ConsulSettings, FailoverSettings, LeaseSettings};
@@ -79,7 +78,7 @@ pub struct Settings {
     /// Service identities.
     pub connect: ConnectSettings,
     /// How often nodes report their network coordinates, and how servers store them.
-    pub coordinates: CoordinateSettings,
+    pub coordinates: quorate_node::CoordinateConfig,
     /// The datacenter; lower-case letters, digits, `-` and `_`.
     pub datacenter: String,
     /// Other datacenters.

@@ -11,7 +11,7 @@ use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
 use quorate_gossip::keyring::{self, Keyring};
 use quorate_gossip::pool::{Config as PoolConfig, RECONNECT_TIMEOUT_TAG};
-use quorate_node::{Cluster, ClusterConfig, CoordinateConfig, Joining, KeepCluster, NotJoined, WanConfig};
+use quorate_node::{Cluster, ClusterConfig, Joining, KeepCluster, NotJoined, WanConfig};
 use quorate_peer::Tls;
 use quorate_protocol::tags::USES_TLS;
 use quorate_protocol::{NodeId, PoolTags};
@@ -55,7 +55,7 @@ pub(super) fn config(
             interval: cluster.retry_interval,
             retries_max: cluster.retries_max,
         },
-        coordinates: coordinates(settings),
+        coordinates: settings.coordinates.clone(),
         version: version::QUORATE.to_owned(),
         consul_version: version::CONSUL_API.to_owned(),
         tags: own_tags(settings),
@@ -145,18 +145,6 @@ fn wan(settings: &Settings, directory: &Path) -> Option<WanConfig> {
     let discovery = cloud_join::discovery(&pool.clouds, Port::Default(pool.bind.port()), pool.retry_interval);
     let join = Joining { addresses, discovery, interval: pool.retry_interval, retries_max: pool.retries_max };
     Some(WanConfig { gossip, is_allowed: is_allowed(&pool.member_networks), join, extension: None, source: None })
-}
-
-fn coordinates(settings: &Settings) -> CoordinateConfig {
-    let coordinates = &settings.coordinates;
-    CoordinateConfig {
-        is_enabled: coordinates.is_enabled,
-        reports_per_second: coordinates.reports_per_second,
-        report_interval_min: coordinates.report_interval_min,
-        write_interval: coordinates.write_interval,
-        write_reports_max: coordinates.write_reports_max,
-        writes_max: coordinates.writes_max,
-    }
 }
 
 /// The tags that only other members and tools need.
