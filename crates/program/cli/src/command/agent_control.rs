@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::connect::{client, get, put, query};
+use super::connect::{get, put};
 use super::output::{Failure, no_arguments, note, note_block, print, print_block, write};
 use crate::flags::{BareFlags, ForceLeaveFlags, JoinFlags, MaintFlags, MonitorFlags};
 use quorate_base::printable;
@@ -13,7 +13,7 @@ use quorate_scripts::child::Shutdown;
 /// Makes the agent reload its configuration. Quorate's agents answer with the changes that need a restart, Consul's
 /// with nothing.
 pub(super) async fn reload(flags: BareFlags) -> Result<(), Failure> {
-    let answer = put(&client(&flags.http, None).await?, "/v1/agent/reload", &[], Vec::new(), "Error reloading").await;
+    let answer = put(&flags.http.client().await?, "/v1/agent/reload", &[], Vec::new(), "Error reloading").await;
     let answer = answer.map_err(Failure::multiline)?;
     print("Configuration reload triggered")?;
     if !answer.is_empty() {
@@ -25,7 +25,7 @@ pub(super) async fn reload(flags: BareFlags) -> Result<(), Failure> {
 /// Makes the agent leave the cluster and shut down.
 pub(super) async fn leave(flags: BareFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
-    put(&client(&flags.http, None).await?, "/v1/agent/leave", &[], Vec::new(), "Error leaving").await?;
+    put(&flags.http.client().await?, "/v1/agent/leave", &[], Vec::new(), "Error leaving").await?;
     print("Graceful leave complete")
 }
 
@@ -34,7 +34,7 @@ pub(super) async fn join(flags: JoinFlags) -> Result<(), Failure> {
     if flags.arguments.is_empty() {
         return Err(Failure::new("At least one address to join must be specified."));
     }
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let parameters = if flags.wan.unwrap_or(false) { &[("wan", "1")][..] } else { &[] };
     let mut joined = 0;
     for address in &flags.arguments {
@@ -55,7 +55,7 @@ pub(super) async fn force_leave(flags: ForceLeaveFlags) -> Result<(), Failure> {
     let [name] = flags.arguments.as_slice() else {
         return Err(Failure::new("A single node name must be specified to force leave."));
     };
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let mut parameters = Vec::new();
     parameters.extend(flags.prune.unwrap_or(false).then_some(("prune", "1")));
     parameters.extend(flags.wan.unwrap_or(false).then_some(("wan", "1")));
@@ -90,7 +90,7 @@ pub(super) async fn maint(flags: MaintFlags) -> Result<(), Failure> {
             _ => print_maintenance(&flags).await,
         };
     }
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let (path, subject) = match flags.service.as_str() {
         "" => ("/v1/agent/maintenance".to_owned(), None),
         service => (format!("/v1/agent/service/maintenance/{service}"), Some(service)),
@@ -110,9 +110,9 @@ pub(super) async fn maint(flags: MaintFlags) -> Result<(), Failure> {
 }
 
 async fn print_maintenance(flags: &MaintFlags) -> Result<(), Failure> {
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let checks: BTreeMap<String, Check> =
-        get(&client, "/v1/agent/checks", &[], &query(&flags.http), "Error getting checks").await?;
+        get(&client, "/v1/agent/checks", &[], &flags.http.query(), "Error getting checks").await?;
     for check in checks.values() {
         let reason = printable::line(&check.notes);
         if check.check_id == "_node_maintenance" {
@@ -138,7 +138,7 @@ pub(super) async fn monitor(flags: MonitorFlags) -> Result<(), Failure> {
 }
 
 async fn print_log(flags: &MonitorFlags) -> Result<(), Failure> {
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let mut parameters = vec![("loglevel", flags.log_level.as_str())];
     parameters.extend(flags.log_json.unwrap_or(false).then_some(("logjson", "true")));
     let failed = "Error starting monitor";

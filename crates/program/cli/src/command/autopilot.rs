@@ -6,7 +6,6 @@ use quorate_api::client::Query;
 use quorate_api::{AutopilotConfiguration, AutopilotServer, AutopilotState};
 use serde_json::Value;
 
-use super::connect::{client, query};
 use super::output::{Failure, print, print_block, print_raw, table};
 use crate::flags::{AutopilotCommand, AutopilotSetFlags, AutopilotStateFlags, HttpFlags};
 use quorate_base::printable;
@@ -27,8 +26,8 @@ pub(super) async fn run(command: AutopilotCommand) -> Result<(), Failure> {
 
 /// Prints autopilot's configuration.
 async fn get_config(flags: &HttpFlags) -> Result<(), Failure> {
-    let client = client(flags, None).await?;
-    let set = client.autopilot_configuration(&query(flags)).await.map_err(Failure::of(NO_CONFIGURATION))?;
+    let client = flags.client().await?;
+    let set = client.autopilot_configuration(&flags.query()).await.map_err(Failure::of(NO_CONFIGURATION))?;
     print(format!("CleanupDeadServers = {}", set.cleanup_dead_servers))?;
     print(format!("LastContactThreshold = {}", set.last_contact_threshold))?;
     print(format!("MaxTrailingLogs = {}", set.max_trailing_logs))?;
@@ -41,7 +40,7 @@ async fn get_config(flags: &HttpFlags) -> Result<(), Failure> {
 
 /// Changes what the flags name, unless somebody else changes the configuration at the same time.
 async fn set_config(flags: AutopilotSetFlags) -> Result<(), Failure> {
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let old = client.autopilot_configuration(&Query::default()).await.map_err(Failure::of(NO_CONFIGURATION))?;
     let new = AutopilotConfiguration {
         cleanup_dead_servers: flags.cleanup_dead_servers.unwrap_or(old.cleanup_dead_servers),
@@ -62,8 +61,8 @@ async fn set_config(flags: AutopilotSetFlags) -> Result<(), Failure> {
 
 /// Prints a line for each server, and fails unless all are healthy.
 async fn health(flags: &HttpFlags) -> Result<(), Failure> {
-    let client = client(flags, None).await?;
-    let state = client.autopilot_state(&query(flags)).await;
+    let client = flags.client().await?;
+    let state = client.autopilot_state(&flags.query()).await;
     let state = state.map_err(Failure::of("Error querying Autopilot health"))?;
     let row = |server: &AutopilotServer<'_>| {
         let healthy = server.healthy.to_string();
@@ -80,11 +79,11 @@ async fn health(flags: &HttpFlags) -> Result<(), Failure> {
 /// Prints how the servers are.
 async fn state(flags: AutopilotStateFlags) -> Result<(), Failure> {
     let failed = "Error querying Autopilot state";
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     if !["pretty", "json"].contains(&flags.format.as_str()) {
         return Err(Failure::new(format!("Unknown format: {}", flags.format)));
     }
-    let answer = client.raw_get("/v1/operator/autopilot/state", &[("pretty", "")], &query(&flags.http)).await;
+    let answer = client.raw_get("/v1/operator/autopilot/state", &[("pretty", "")], &flags.http.query()).await;
     let answer = answer.and_then(|answer| answer.success()).map_err(Failure::of(failed))?;
     if flags.format == "json" {
         return print_raw(answer.trim_ascii_end());

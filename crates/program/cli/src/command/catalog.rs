@@ -7,7 +7,6 @@ use quorate_api::{Node, NodeServices};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use super::connect::client;
 use super::output::{Failure, columns, no_arguments, note, print, print_block, table};
 use crate::flags::{BareFlags, CatalogNodesFlags, CatalogServicesFlags};
 
@@ -17,7 +16,7 @@ const SHORT_ID_LETTERS: usize = 8;
 /// Prints the datacenters.
 pub(super) async fn datacenters(flags: BareFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
-    let names = client(&flags.http, None).await?.catalog_datacenters().await;
+    let names = flags.http.client().await?.catalog_datacenters().await;
     names.map_err(Failure::of("Error listing datacenters"))?.iter().try_for_each(print)
 }
 

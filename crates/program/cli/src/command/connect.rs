@@ -16,7 +16,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A client of the agent that flags and environment name. Flags take precedence. If they name several agents, it is the
 /// first one that answers.
-pub(super) async fn client(flags: &HttpFlags, tenant: Option<&TenantFlags>) -> Result<Client, Failure> {
+async fn client(flags: &HttpFlags, tenant: Option<&TenantFlags>) -> Result<Client, Failure> {
     let connected = async { first_that_answers(clients(flags, tenant, |_| {})?).await };
     connected.await.map_err(Failure::of("Error connecting to Consul agent"))
 }
@@ -51,10 +51,17 @@ pub(super) async fn first_that_answers(mut clients: Vec<Client>) -> Result<Clien
     Err(format!("no agent answers: {}", problems.join("; ")))
 }
 
-/// The options for a read.
-pub(super) fn query(flags: &HttpFlags) -> Query {
-    let consistency = if flags.stale.unwrap_or(false) { Consistency::Stale } else { Consistency::Default };
-    Query { consistency, ..Query::default() }
+impl HttpFlags {
+    /// Connects to the agent that the flags and the environment name.
+    pub(super) async fn client(&self) -> Result<Client, Failure> {
+        client(self, None).await
+    }
+
+    /// The options for a read.
+    pub(super) fn query(&self) -> Query {
+        let consistency = if self.stale.unwrap_or(false) { Consistency::Stale } else { Consistency::Default };
+        Query { consistency, ..Query::default() }
+    }
 }
 
 impl AgentFlags {
@@ -65,7 +72,7 @@ impl AgentFlags {
 
     /// The options for a read.
     pub(super) fn query(&self) -> Query {
-        query(&self.http)
+        self.http.query()
     }
 }
 

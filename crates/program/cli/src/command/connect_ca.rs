@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::connect::{client, get, put, query};
+use super::connect::{get, put};
 use super::output::{Failure, go_json, no_arguments, print, print_block};
 use crate::flags::{BareFlags, ConnectCaCommand, SetCaConfigFlags};
 
@@ -31,9 +31,9 @@ pub(super) async fn run(command: ConnectCaCommand) -> Result<(), Failure> {
 
 async fn get_config(flags: &BareFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let failed = "Error querying CA configuration";
-    let configuration: Configuration = get(&client, ROUTE, &[], &query(&flags.http), failed).await?;
+    let configuration: Configuration = get(&client, ROUTE, &[], &flags.http.query(), failed).await?;
     print_block(go_json(&configuration, "\t").map_err(Failure::of(failed))?)
 }
 
@@ -46,7 +46,7 @@ async fn set_config(flags: SetCaConfigFlags) -> Result<(), Failure> {
     // Only the flag counts: a file from get-config may still have the value of an earlier change.
     given.retain(|name, _| !name.replace('_', "").eq_ignore_ascii_case(FORCE));
     given.insert(FORCE.to_owned(), flags.force_without_cross_signing.unwrap_or(false).into());
-    let client = client(&flags.rest.http, None).await?;
+    let client = flags.rest.http.client().await?;
     let body = Value::Object(given).to_string();
     put(&client, ROUTE, &[], body.into_bytes(), "Error setting CA configuration").await?;
     print("Configuration updated!")

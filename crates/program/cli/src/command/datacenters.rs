@@ -2,7 +2,7 @@
 
 use quorate_api::federation::{Datacenter, Federation, Replication};
 
-use super::connect::{self, client, get, query};
+use super::connect::{self, get};
 use super::output::{Failure, at_most_one, columns, no_arguments, print, print_block, table, text};
 use crate::flags::{AcceptFlags, BareFlags, DatacentersCommand, PromoteFlags, ReplicateFlags};
 
@@ -43,7 +43,7 @@ fn argument(flags: &BareFlags, name: &str) -> Result<String, Failure> {
 }
 
 async fn put(flags: &BareFlags, path: &str, parameters: &[(&str, &str)]) -> Result<(), Failure> {
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     connect::put(&client, &format!("{ROUTE}/{path}"), parameters, Vec::new(), FAILED).await.map(drop)
 }
 
@@ -68,7 +68,7 @@ async fn replicate(ReplicateFlags { owner, stop, rest }: ReplicateFlags) -> Resu
             print(format!("Replicating {prefix:?} from {owner:?}"))
         }
         (None, true) => {
-            let answer = client(&rest.http, None).await?.raw_delete(&format!("{ROUTE}/replicate/{prefix}")).await;
+            let answer = rest.http.client().await?.raw_delete(&format!("{ROUTE}/replicate/{prefix}")).await;
             answer.and_then(|answer| answer.success()).map_err(Failure::of(FAILED))?;
             print(format!("Stopped replicating {prefix:?}"))
         }
@@ -78,8 +78,8 @@ async fn replicate(ReplicateFlags { owner, stop, rest }: ReplicateFlags) -> Resu
 
 async fn list(flags: &BareFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
-    let client = client(&flags.http, None).await?;
-    let federation: Federation = get(&client, ROUTE, &[], &query(&flags.http), "Error listing datacenters").await?;
+    let client = flags.http.client().await?;
+    let federation: Federation = get(&client, ROUTE, &[], &flags.http.query(), "Error listing datacenters").await?;
     let mut links = Vec::new();
     let mut copies = Vec::new();
     let mut problems = Vec::new();

@@ -17,7 +17,6 @@ use tokio::time::{Instant, sleep, timeout};
 
 use self::bundle::Bundle;
 use self::target::Target;
-use super::connect::client;
 use super::output::{Failure, no_arguments, note, print};
 use crate::flags::DebugFlags;
 use quorate_scripts::child::Shutdown;
@@ -40,7 +39,7 @@ pub(super) async fn debug(flags: DebugFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
     check_times(&flags).map_err(Failure::of(INVALID))?;
     let targets = target::chosen(&flags.capture).map_err(Failure::of(INVALID))?;
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let version = agent_version(&client).await.map_err(Failure::of(INVALID))?;
     let mut shutdown = Shutdown::listen().map_err(Failure::of("Error listening to signals"))?;
     let directory = flags.output.clone().unwrap_or_else(|| default_name().into());

@@ -3,7 +3,6 @@
 use quorate_api::UserEvent;
 use regex::Regex;
 
-use super::connect::client;
 use super::output::{Failure, print};
 use crate::flags::EventFlags;
 
@@ -36,7 +35,7 @@ pub(super) async fn event(flags: EventFlags) -> Result<(), Failure> {
         tag_filter: flags.tag.into(),
         ..UserEvent::default()
     };
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let fired = client.event_fire(&event).await.map_err(Failure::of("Error firing event"))?;
     print(format!("Event ID: {}", fired.id))
 }

@@ -13,7 +13,7 @@ use quorate_api::{Bytes64, SessionCreate, UserEvent};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::results::{News, Results};
-use super::connect::{client, get};
+use super::connect::get;
 use super::event::check_filters;
 use super::output::{Failure, data, print, print_block, text};
 use super::session::{renew, ttl, while_it_lives};
@@ -29,7 +29,7 @@ const FAILED_SOMEWHERE: u8 = 2;
 pub(super) async fn exec(flags: ExecFlags) -> Result<(), Failure> {
     let job = job(&flags)?;
     check_filters(&flags.node, &flags.service, &flags.tag)?;
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let agent = client.agent_self().await.map_err(Failure::of("Error querying Consul agent"))?.config;
     let mut shutdown = Shutdown::listen().map_err(Failure::of("Error listening to signals"))?;
     let mut wanted = SessionCreate {

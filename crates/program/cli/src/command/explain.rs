@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::connect::{client, get, query};
+use super::connect::get;
 use super::output::{Failure, print, print_block, print_raw, require, table};
 use crate::flags::{ExplainAclFlags, ExplainCommand, ExplainFlags};
 
@@ -117,7 +117,7 @@ async fn explain<T: DeserializeOwned>(
     if !matches!(&*flags.format, "pretty" | "json") {
         return Err(Failure::new(format!("Unknown format {:?}: use pretty or json", flags.format)));
     }
-    let json: Value = get(&client(&flags.http, None).await?, path, parameters, &query(&flags.http), FAILED).await?;
+    let json: Value = get(&flags.http.client().await?, path, parameters, &flags.http.query(), FAILED).await?;
     let answer = T::deserialize(&json).map_err(Failure::of(FAILED))?;
     if flags.format == "json" { print_raw(printable_json(&json)) } else { print_pretty(&answer) }?;
     Ok(answer)

@@ -12,7 +12,6 @@ use tokio::time::sleep;
 
 use self::store::{Store, arguments, schema_in};
 use self::text::{Detail, say, table, without_escapes};
-use super::connect::{client, query};
 use super::output::{Failure, note};
 use crate::flags::{GridCommand, GridFlags, GridShowFlags, GridWatchFlags};
 use quorate_scripts::child::Shutdown;
@@ -39,8 +38,8 @@ pub(super) async fn run(command: GridCommand) -> Result<(), Failure> {
 
 async fn list(flags: &GridFlags) -> Result<(), Failure> {
     let [] = arguments(flags, [])?;
-    let client = client(&flags.http, None).await?;
-    let folders = client.kv_keys(Keys::PREFIX, "/", &query(&flags.http)).await.map_err(Failure::of(store::FAILED))?;
+    let client = flags.http.client().await?;
+    let folders = client.kv_keys(Keys::PREFIX, "/", &flags.http.query()).await.map_err(Failure::of(store::FAILED))?;
     let mut rows = vec![["Name", "Version", "Hosts", "State"].map(str::to_owned).into()];
     for name in folders.value.iter().filter_map(|it| it.strip_prefix(Keys::PREFIX)?.strip_suffix('/')) {
         let row = match Store::with_client(client.clone(), &flags.http, name).read().await {

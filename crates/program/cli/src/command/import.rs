@@ -19,7 +19,7 @@ use quorate_api::client::{Client, Query};
 use serde::Deserialize;
 
 use self::summary::Summary;
-use super::connect::{client, get};
+use super::connect::get;
 use super::kv::without_slash;
 use super::output::{Failure, note, print_block};
 use super::progress::Progress;
@@ -96,7 +96,7 @@ struct AgentSelf {
 
 impl Endpoint {
     async fn connect(flags: HttpFlags) -> Result<Self, Failure> {
-        let client = client(&flags, None).await?;
+        let client = flags.client().await?;
         let failed = format!("Error querying the agent at {}", client.address().host_and_port());
         let AgentSelf { config } = get(&client, "/v1/agent/self", &[], &Query::default(), &failed).await?;
         let datacenter = flags.datacenter.filter(|datacenter| *datacenter != config.datacenter);

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use quorate_api::Keyring;
 use quorate_api::client::{Client, KeyChange, Query};
 
-use super::connect::{client, get};
+use super::connect::get;
 use super::output::{Failure, print};
 use crate::flags::KeyringFlags;
 
@@ -29,7 +29,7 @@ pub(super) async fn keyring(flags: KeyringFlags) -> Result<(), Failure> {
     if flags.local_only.unwrap_or(false) && !matches!(action, Action::List) {
         return Err(Failure::new("Error validating local-only: local-only can only be set for list requests"));
     }
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     match action {
         Action::List => {
             print("==> Gathering installed encryption keys...")?;

@@ -23,7 +23,6 @@ use quorate_api::client::Client;
 
 pub(super) use self::holding::Holding;
 use self::holding::HoldingError;
-use super::connect::client;
 use super::output::{Failure, note, print, text};
 use super::session::{renew, ttl, while_it_lives};
 use crate::flags::LockFlags;
@@ -93,7 +92,7 @@ impl Job {
             return Err(Failure::new("Lock setup failed: a semaphore needs a prefix for its keys"));
         }
         let script = Script::new(words, flags.shell.unwrap_or(true));
-        let client = client(&flags.http, None).await?;
+        let client = flags.http.client().await?;
         let time_limit = (wait.0 > 0).then(|| wait.to_std());
         Ok(Self { flags, client, prefix, script, time_limit })
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use regex::Regex;
 use serde::Deserialize;
 
-use super::connect::{client, get, query};
+use super::connect::get;
 use super::output::{Failure, print, print_block, table};
 use crate::flags::{BareFlags, MembersFlags};
 
@@ -26,7 +26,7 @@ struct Member {
 /// Prints the members as a table.
 pub(super) async fn members(flags: MembersFlags) -> Result<(), Failure> {
     let status = Regex::new(&flags.status).map_err(Failure::of("Failed to compile status regexp"))?;
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let mut parameters = vec![("segment", flags.segment.as_str())];
     if flags.wan.unwrap_or(false) {
         parameters.push(("wan", "1"));
@@ -35,7 +35,7 @@ pub(super) async fn members(flags: MembersFlags) -> Result<(), Failure> {
     let path = "/v1/agent/members";
     // The answer is `null` if there is no such pool.
     let members: Option<Vec<Member>> =
-        get(&client, path, &parameters, &query(&flags.http), "Error retrieving members").await?;
+        get(&client, path, &parameters, &flags.http.query(), "Error retrieving members").await?;
     let mut members = members.unwrap_or_default();
     members.retain(|member| status.is_match(state(member.status)));
     if members.is_empty() {
@@ -133,7 +133,7 @@ fn state(number: i64) -> &'static str {
 
 /// Prints the agent's statistics by component.
 pub(super) async fn info(flags: BareFlags) -> Result<(), Failure> {
-    let agent = client(&flags.http, None).await?.agent_self().await.map_err(Failure::of("Error querying agent"))?;
+    let agent = flags.http.client().await?.agent_self().await.map_err(Failure::of("Error querying agent"))?;
     for (part, values) in &agent.stats {
         print(format!("{part}:"))?;
         for (name, value) in values {

@@ -4,16 +4,15 @@ use std::path::Path;
 
 use quorate_api::client::RaftMember;
 
-use super::connect::{client, query};
 use super::output::{Failure, print, print_block, table};
 use crate::agent::Agent;
 use crate::flags::{HttpFlags, RecoverFlags, RemovePeerFlags, TransferLeaderFlags};
 
 /// Lists the Raft peers.
 pub(super) async fn list_peers(flags: &HttpFlags) -> Result<(), Failure> {
-    let client = client(flags, None).await?;
+    let client = flags.client().await?;
     let failed = "Error getting peers: Failed to retrieve raft configuration";
-    let configuration = client.raft_configuration(&query(flags)).await.map_err(Failure::of(failed))?;
+    let configuration = client.raft_configuration(&flags.query()).await.map_err(Failure::of(failed))?;
     let servers = configuration.servers.into_iter().map(|server| {
         let state = if server.leader { "leader" } else { "follower" };
         let protocol = if server.protocol_version.is_empty() { "<=1" } else { &server.protocol_version };
@@ -32,7 +31,7 @@ pub(super) async fn remove_peer(flags: RemovePeerFlags) -> Result<(), Failure> {
         ("", address) => RaftMember::Address(address),
         _ => return Err(Failure::of(failed)("cannot give both an address and id")),
     };
-    client(&flags.http, None).await?.raft_remove(server).await.map_err(Failure::of(failed))?;
+    flags.http.client().await?.raft_remove(server).await.map_err(Failure::of(failed))?;
     print(match server {
         RaftMember::Id(id) => format!("Removed peer with id {id:?}"),
         RaftMember::Address(address) => format!("Removed peer with address {address:?}"),
@@ -41,7 +40,7 @@ pub(super) async fn remove_peer(flags: RemovePeerFlags) -> Result<(), Failure> {
 
 /// Hands leadership to a different server.
 pub(super) async fn transfer_leader(flags: TransferLeaderFlags) -> Result<(), Failure> {
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let transfer =
         client.raft_transfer_leader(&flags.id).await.map_err(Failure::of("Error transferring leadership"))?;
     match transfer.success {

@@ -10,7 +10,6 @@ use quorate_proxy::{Config, Endpoint, Inbound, Proxy, Registration, Source, Upst
 use quorate_scripts::child::Shutdown;
 use tokio::sync::watch;
 
-use super::connect;
 use super::output::{Failure, no_arguments, note, print, print_block};
 use crate::agent::Agent;
 use crate::flags::ProxyFlags;
@@ -22,7 +21,7 @@ pub(super) async fn run(flags: ProxyFlags, agent: &dyn Agent) -> Result<(), Fail
     if given(&flags.pprof_addr).is_some() {
         return Err(Failure::new("-pprof-addr is not supported: it serves profiles of Go programs"));
     }
-    let client = connect::client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     print("==> Consul Connect proxy starting...")?;
     let source = source(&flags, &client).await?;
     let registration = registration(&flags)?;

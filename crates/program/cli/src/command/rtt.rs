@@ -5,7 +5,6 @@ use quorate_api::{DatacenterCoordinates, NodeCoordinate};
 use quorate_base::Coordinate;
 use quorate_base::coordinate::common_segment;
 
-use super::connect::client;
 use super::output::{Failure, print};
 use crate::flags::RttFlags;
 
@@ -14,7 +13,7 @@ const NO_WAN_NAME: &str = "Node names must be specified as <node name>.<datacent
 
 /// Prints the estimated round-trip time between two nodes.
 pub(super) async fn rtt(flags: RttFlags) -> Result<(), Failure> {
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let is_wan = flags.wan.unwrap_or(false);
     let (one, other) = match <[String; 2]>::try_from(flags.arguments) {
         Ok([one, other]) => (one, other),

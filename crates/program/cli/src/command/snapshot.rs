@@ -11,7 +11,6 @@ use quorate_node::unusable;
 use quorate_protocol::archive::{ArchiveError, ArchiveReader, Next};
 use quorate_state::Record;
 
-use super::connect::{client, query};
 use super::output::{Failure, at_most_one, print};
 use crate::flags::SnapshotFlags;
 
@@ -21,8 +20,8 @@ pub(super) const CHUNK_BYTES: usize = 64 * 1024;
 /// Saves the state to a file, which gets its final name only after it is complete and verified.
 pub(super) async fn save(flags: SnapshotFlags) -> Result<(), Failure> {
     let path = file_of(flags.arguments)?;
-    let client = client(&flags.http, None).await?;
-    let snapshot = client.snapshot_save(&query(&flags.http)).await.map_err(Failure::of("Error saving snapshot"))?;
+    let client = flags.http.client().await?;
+    let snapshot = client.snapshot_save(&flags.http.query()).await.map_err(Failure::of("Error saving snapshot"))?;
     let index = snapshot.index;
     let mut name = path.clone().into_os_string();
     name.push(".unverified");
@@ -59,7 +58,7 @@ async fn save_as(mut snapshot: SnapshotStream, unverified: &Path, path: &Path) -
 /// a server. Entries that Quorate does not support yet are counted, and those that it can't use are named.
 pub(super) async fn restore(flags: SnapshotFlags) -> Result<(), Failure> {
     let path = file_of(flags.arguments)?;
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let mut file = File::open(&path).map_err(|error| cannot_open(&path, &error))?;
     let mut left_out: BTreeMap<&str, u64> = BTreeMap::new();
     let mut failing = Vec::new();

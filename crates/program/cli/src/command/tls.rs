@@ -15,7 +15,6 @@ use std::path::Path;
 use quorate_ca::template::Profile;
 
 use self::certificate::{Ca, Created, Subject};
-use super::connect::client;
 use super::output::{Failure, print, print_block};
 use crate::flags::{HttpFlags, TlsCaCreateFlags, TlsCertCreateFlags};
 
@@ -52,7 +51,7 @@ pub(super) fn create_ca(flags: TlsCaCreateFlags) -> Result<(), Failure> {
 /// Prints the roots of the built-in CA.
 pub(super) async fn print_roots(flags: &HttpFlags) -> Result<(), Failure> {
     let failed = "Error getting the roots";
-    let roots = client(flags, None).await?.ca_roots().await.map_err(Failure::of(failed))?;
+    let roots = flags.client().await?.ca_roots().await.map_err(Failure::of(failed))?;
     if roots.is_empty() {
         return Err(Failure::of(failed)("there are none until the first client agent has asked for a certificate"));
     }
@@ -61,7 +60,7 @@ pub(super) async fn print_roots(flags: &HttpFlags) -> Result<(), Failure> {
 
 /// Replaces the root of the built-in CA.
 pub(super) async fn rotate(flags: &HttpFlags) -> Result<(), Failure> {
-    let roots = client(flags, None).await?.ca_rotate().await.map_err(Failure::of("Error rotating the root"))?;
+    let roots = flags.client().await?.ca_rotate().await.map_err(Failure::of("Error rotating the root"))?;
     print(match roots.get(1) {
         Some(old) => format!("A new root signs from now on. The old one is trusted until {}.", old.trusted_until),
         None => "A new root signs from now on.".to_owned(),

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::connect::{client, get, put, query};
+use super::connect::{get, put};
 use super::output::{Failure, print, print_block, table};
 use crate::flags::{HttpFlags, UpgradeCommand};
 
@@ -49,12 +49,12 @@ pub(super) async fn run(command: UpgradeCommand) -> Result<(), Failure> {
 }
 
 async fn read(flags: &HttpFlags) -> Result<Upgrade, Failure> {
-    get(&client(flags, None).await?, ROUTE, &[], &query(flags), "Error reading the state of the upgrade").await
+    get(&flags.client().await?, ROUTE, &[], &flags.query(), "Error reading the state of the upgrade").await
 }
 
 async fn finalize(flags: &HttpFlags) -> Result<(), Failure> {
     let Upgrade { state, newest_format, .. } = read(flags).await?;
-    let client = client(flags, None).await?;
+    let client = flags.client().await?;
     put(&client, &format!("{ROUTE}/finalize"), &[], Vec::new(), "Error finalizing the upgrade").await?;
     print(match state {
         State::Complete => format!("Nothing to finalize: format {newest_format} is active already"),

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use quorate_api::ServiceUsage;
 
-use super::connect::{client, query};
 use super::output::{Failure, columns, print_block};
 use crate::flags::UsageFlags;
 
@@ -19,8 +18,8 @@ pub(super) async fn instances(flags: &UsageFlags) -> Result<(), Failure> {
     if only_billable && only_mesh {
         return Err(Failure::new("Cannot specify both -billable and -connect"));
     }
-    let client = client(&flags.http, None).await?;
-    let query = query(&flags.http);
+    let client = flags.http.client().await?;
+    let query = flags.http.query();
     let usage = if of_all { client.usage_everywhere(&query).await } else { client.usage(&query).await };
     let counts = usage.map_err(Failure::of("Error fetching usage information"))?.usage;
     let table = if of_all { with_datacenters } else { without_datacenters };

@@ -7,7 +7,6 @@ use std::time::Duration;
 use quorate_agent::run::{Guard, Running};
 use quorate_api::client::Client;
 
-use super::connect::{client, query};
 use super::output::{Failure, note, print_raw};
 use crate::flags::WatchFlags;
 use quorate_scripts::child::{Script, Shutdown, end_beside, failure};
@@ -20,10 +19,10 @@ pub(super) async fn watch(mut flags: WatchFlags) -> Result<(), Failure> {
     if let known @ ("connect_roots" | "connect_leaf" | "agent_service") = flags.kind.as_str() {
         return Err(Failure::new(format!("Type {known} is not supported in the CLI tool")));
     }
-    let query = query(&flags.http);
+    let query = flags.http.query();
     let script = (!words.is_empty()).then(|| Script::new(words, flags.shell.unwrap_or(true)));
     let question = Question::new(&subject(&flags)).map_err(Failure::new)?;
-    let client = client(&flags.http, None).await?;
+    let client = flags.http.client().await?;
     let mut shutdown = Shutdown::listen().map_err(Failure::of("Error listening to signals"))?;
     tokio::select! {
         outcome = run(Plan::new(client.clone(), question, query), &client, script.as_ref()) => outcome,

@@ -4,7 +4,6 @@ use quorate_api::client::{Client, Error, Query, RawAnswer};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::command::connect::{client, query};
 use crate::command::output::{Failure, print};
 use crate::flags::{AgentFlags, HttpFlags};
 
@@ -63,7 +62,7 @@ impl Routes {
 
     /// The routes of the agent that the flags name, for commands that have no tenant flags.
     pub(super) async fn at(flags: &HttpFlags) -> Result<Self, Failure> {
-        Ok(Self { client: client(flags, None).await?, query: query(flags) })
+        Ok(Self { client: flags.client().await?, query: flags.query() })
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, route: &str, parameters: &[(&str, &str)]) -> Result<T, String> {

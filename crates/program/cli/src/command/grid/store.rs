@@ -10,7 +10,6 @@ use quorate_grid::deployment::{BuildId, Keys, Overview, stored_schema};
 use quorate_grid::schema::Schema;
 use tokio::time::{sleep, timeout};
 
-use crate::command::connect::{client, query};
 use crate::command::output::Failure;
 use crate::flags::{GridFlags, HttpFlags};
 
@@ -53,11 +52,11 @@ impl Grid {
 
 impl Store {
     pub(super) async fn open(flags: &HttpFlags, name: &str) -> Result<Self, Failure> {
-        Ok(Self::with_client(client(flags, None).await?, flags, name))
+        Ok(Self::with_client(flags.client().await?, flags, name))
     }
 
     pub(super) fn with_client(client: Client, flags: &HttpFlags, name: &str) -> Self {
-        Self { client, query: query(flags), name: name.to_owned(), keys: Keys::new(name) }
+        Self { client, query: flags.query(), name: name.to_owned(), keys: Keys::new(name) }
     }
 
     pub(super) async fn read(&self) -> Result<Grid, Failure> {

@@ -14,7 +14,6 @@ use tokio::time::{Instant, timeout};
 
 use super::stop::StopCommand;
 use super::text;
-use crate::command::connect::client;
 use crate::command::output::{Failure, no_arguments, print};
 use crate::flags::MigrateFlags;
 
@@ -40,7 +39,7 @@ impl Servers {
             return Err(Failure::new("migrate takes neither -stale nor -datacenter; name a server with -http-addr"));
         }
         let join = flags.join.map(|address| address.to_string());
-        Ok(Self { client: client(&flags.http, None).await?, stop_command, join, began: Instant::now() })
+        Ok(Self { client: flags.http.client().await?, stop_command, join, began: Instant::now() })
     }
 
     /// Gives up the way back, unless the epoch has ended.

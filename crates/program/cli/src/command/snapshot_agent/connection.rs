@@ -7,7 +7,7 @@ use quorate_api::client::{Client, Query, RawAnswer};
 use quorate_config::input;
 use quorate_config::snapshot_agent::{Login, Settings};
 
-use crate::command::connect::{clients, first_that_answers, query};
+use crate::command::connect::{clients, first_that_answers};
 use crate::command::session::while_it_lives;
 use crate::flags::HttpFlags;
 
@@ -66,7 +66,7 @@ impl<'a> Connector<'a> {
             client = self.client(Some(token)).await?;
         }
         let is_remote = !datacenter.eq_ignore_ascii_case(own);
-        Ok(Connection { client, query: query(&self.flags), datacenter, is_remote, is_logged_in: self.login.is_some() })
+        Ok(Connection { client, query: self.flags.query(), datacenter, is_remote, is_logged_in: self.login.is_some() })
     }
 
     /// A client with this token, or else with the configured one.
