@@ -99,7 +99,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Info(flags) => members::info(flags).await,
         Command::Intention(command) => intention::run(command).await,
         Command::Join(flags) => agent_control::join(flags).await,
-        Command::Keygen(_) => keygen::keygen(),
+        Command::Keygen => keygen::keygen(),
         Command::Keyring(flags) => keyring::keyring(flags).await,
         Command::Leave(flags) => agent_control::leave(flags).await,
         Command::Lock(flags) => lock::lock(flags).await,

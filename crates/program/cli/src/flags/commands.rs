@@ -108,9 +108,6 @@ pub(crate) struct MembersFlags {
     pub(crate) wan: Option<bool>,
     #[command(flatten)]
     pub(crate) http: HttpFlags,
-    /// Ignored, as in Consul.
-    #[arg(hide = true)]
-    pub(crate) arguments: Vec<OsString>,
 }
 
 #[derive(Debug, Args)]
@@ -333,9 +330,6 @@ pub(crate) struct MaintFlags {
     pub(crate) service: String,
     #[command(flatten)]
     pub(crate) http: HttpFlags,
-    /// Ignored, as in Consul.
-    #[arg(hide = true)]
-    pub(crate) arguments: Vec<OsString>,
 }
 
 #[derive(Debug, Args)]
@@ -348,9 +342,6 @@ pub(crate) struct MonitorFlags {
     pub(crate) log_level: String,
     #[command(flatten)]
     pub(crate) http: HttpFlags,
-    /// Ignored, as in Consul.
-    #[arg(hide = true)]
-    pub(crate) arguments: Vec<OsString>,
 }
 
 #[derive(Debug, Args)]
@@ -469,11 +460,4 @@ pub(crate) struct ImportFlags {
     /// The old Consul's address.
     #[arg(value_name = "URL")]
     pub(crate) arguments: Vec<String>,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct KeygenFlags {
-    /// Ignored, as in Consul.
-    #[arg(hide = true)]
-    pub(crate) arguments: Vec<OsString>,
 }

@@ -70,7 +70,7 @@ pub(super) fn rewrite(
                 rewriter.flag(Flag { name: "command".to_owned(), value: Some(argument) }, &mut arguments)?;
             }
             None => {
-                // The first argument ends the flags, as `--` does. Commands that take no arguments ignore them.
+                // The first argument ends the flags, as `--` does. Commands that take none ignore them, as in Consul.
                 if rewriter.command.get_positionals().next().is_none() {
                     break;
                 }

@@ -136,7 +136,7 @@ pub(crate) enum Command {
     Join(JoinFlags),
     /// Prints a new key for gossip encryption.
     #[command(after_help = "Example: quorate keygen")]
-    Keygen(KeygenFlags),
+    Keygen,
     /// Lists and changes the keys that encrypt gossip.
     #[command(after_help = "Examples: quorate keyring -list\n          quorate keyring -install=$(quorate keygen)")]
     Keyring(KeyringFlags),
@@ -475,9 +475,6 @@ pub(crate) struct VersionFlags {
     /// pretty or json.
     #[arg(long, default_value = "pretty")]
     pub(crate) format: String,
-    /// Ignored, as in Consul.
-    #[arg(hide = true)]
-    pub(crate) arguments: Vec<OsString>,
 }
 
 /// All commands with their flags.
