@@ -130,10 +130,6 @@ impl Show for Naming {
         // What was read from JSON can be written as JSON.
         page.block("Config", &go_json(&method.config, "  ").unwrap_or_default());
     }
-
-    fn json(&self) -> impl Serialize {
-        self
-    }
 }
 
 impl Show for AuthMethodStub {
@@ -143,9 +139,5 @@ impl Show for AuthMethodStub {
         page.filled("DisplayName", &self.display_name);
         page.field("Description", &self.description);
         page.indexes(self.create_index, self.modify_index);
-    }
-
-    fn json(&self) -> impl Serialize {
-        self
     }
 }

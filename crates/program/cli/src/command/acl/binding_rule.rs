@@ -1,7 +1,6 @@
 //! `acl binding-rule`.
 
 use quorate_api::acl::BindingRule;
-use serde::Serialize;
 
 use super::grants::template_variables;
 use super::routes::{BINDING_RULE, Routes};
@@ -106,9 +105,5 @@ impl Show for BindingRule {
         }
         page.field("Selector", &self.selector);
         page.indexes(self.create_index, self.modify_index);
-    }
-
-    fn json(&self) -> impl Serialize {
-        self
     }
 }

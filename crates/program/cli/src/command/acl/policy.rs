@@ -150,8 +150,4 @@ impl Show for PolicyStub {
         page.hash(&self.hash);
         page.indexes(self.create_index, self.modify_index);
     }
-
-    fn json(&self) -> impl Serialize {
-        self
-    }
 }

@@ -1,7 +1,6 @@
 //! `acl role`.
 
 use quorate_api::acl::Role;
-use serde::Serialize;
 
 use super::grants::{self, Grants, merge};
 use super::routes::{ROLE, Routes};
@@ -106,9 +105,5 @@ impl Show for Role {
         page.indexes(self.create_index, self.modify_index);
         page.links("Policies", &self.policies);
         page.identities(&self.service_identities, &self.node_identities, &self.templated_policies);
-    }
-
-    fn json(&self) -> impl Serialize {
-        self
     }
 }

@@ -14,15 +14,17 @@ use quorate_base::printable;
 const INDENT: &str = "   ";
 
 /// An entry that can be printed.
-pub(super) trait Show {
+pub(super) trait Show: Serialize {
     /// What goes between the entries of a list.
     const SEPARATOR: &str = "";
 
     /// Writes it for people.
     fn pretty(&self, page: &mut Page);
 
-    /// What to write as JSON. Consul's commands print their client's types, which differ slightly from the server's.
-    fn json(&self) -> impl Serialize;
+    /// What to write as JSON. Consul's commands print their client's types, some of which differ from the server's.
+    fn json(&self) -> impl Serialize {
+        self
+    }
 }
 
 /// Prints in the format that the flags ask for. It is made first, so that a wrong format loses no new secret.

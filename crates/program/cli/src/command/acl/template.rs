@@ -47,16 +47,12 @@ async fn preview(flags: TemplatePreviewFlags) -> Result<(), Failure> {
 }
 
 /// All templates.
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 struct ByName(BTreeMap<String, Template>);
 
 impl Show for ByName {
     fn pretty(&self, page: &mut Page) {
         self.0.keys().for_each(|name| page.line(name));
-    }
-
-    fn json(&self) -> impl Serialize {
-        &self.0
     }
 }
 
@@ -69,9 +65,5 @@ impl Show for Template {
             page.lines(&format!("Schema:\n{}", self.schema));
         }
         page.block("Rules", self.template.trim_start());
-    }
-
-    fn json(&self) -> impl Serialize {
-        self
     }
 }

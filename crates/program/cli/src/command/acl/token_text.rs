@@ -45,7 +45,7 @@ impl<T: Show> Show for Named<T> {
 }
 
 /// A token in a list.
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 pub(super) struct Listed {
     #[serde(flatten)]
     token: Token,
