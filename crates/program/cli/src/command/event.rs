@@ -3,7 +3,7 @@
 use quorate_api::UserEvent;
 use regex::Regex;
 
-use super::output::{Failure, print};
+use super::output::{Failure, print, require};
 use crate::flags::EventFlags;
 
 /// Refuses filters that no agent could match.
@@ -19,9 +19,7 @@ pub(super) fn check_filters(node: &str, service: &str, tag: &str) -> Result<(), 
 
 /// Fires an event.
 pub(super) async fn event(flags: EventFlags) -> Result<(), Failure> {
-    if flags.name.is_empty() {
-        return Err(Failure::new("Event name must be specified"));
-    }
+    require(&flags.name, "Event name must be specified")?;
     check_filters(&flags.node, &flags.service, &flags.tag)?;
     if flags.arguments.len() > 1 {
         return Err(Failure::new("Too many command line arguments."));

@@ -22,7 +22,8 @@ use quorate_base::printable;
 const PIPE_CLOSED: u8 = 128 + 13;
 
 /// Why a command failed: the message for standard error, and the exit code.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{text}")]
 pub(crate) struct Failure {
     text: String,
     code: u8,
@@ -67,12 +68,6 @@ impl Failure {
     /// For `map_err`: what failed, followed by the error.
     pub(crate) fn of<E: Display>(what: &str) -> impl FnOnce(E) -> Self {
         move |error| Self::new(format!("{what}: {error}"))
-    }
-}
-
-impl Display for Failure {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.text)
     }
 }
 
