@@ -5,8 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_base::Host;
-use quorate_base::metrics::{Counter, Gauge, MetricName, Registry};
+use quorate_base::metrics::{Gauge, MetricName, Registry};
 use quorate_http::tls::Tls;
 use quorate_node::Handle;
 use quorate_protocol::{Caller, ClusterHealth, calls};
@@ -22,71 +21,59 @@ const ASK_INTERVAL: Duration = Duration::from_secs(2);
 pub(super) fn register(registry: &Registry, node: &Handle, tls: Option<Arc<Tls>>) {
     let version = [("version", version::CONSUL_API), ("pre_release", "")];
     registry.gauge(MetricName::with_labels("consul.version", &version)).set(1.0);
-    let process = ProcessMetrics::new(registry);
-    let autopilot = node.is_server().then(|| Autopilot::new(registry, node.clone()));
-    if let Some(autopilot) = &autopilot {
-        node.host().spawn(autopilot.clone().follow_leader());
-    }
+    register_process(registry);
     if node.is_server() {
+        let autopilot = Autopilot::new(registry, node.clone());
+        node.host().spawn(autopilot.clone().follow_leader());
+        registry.before_reading(move || autopilot.measure());
         // Snapshot agents are separate processes, and report through their checks.
         let node = node.clone();
         let failing = registry.gauge("quorate.backups.failing");
         registry.before_reading(move || failing.set(node.services_failing(SNAPSHOT_CHECK, SNAPSHOT_SERVICE) as f64));
     }
-    let certificate = tls.map(|tls| Certificate::new(registry, node.host().clone(), tls));
-    registry.before_reading(move || {
-        process.measure();
-        autopilot.iter().for_each(Autopilot::measure);
-        certificate.iter().for_each(Certificate::measure);
-    });
-}
-
-/// What Linux knows of this process.
-struct ProcessMetrics {
-    cpu_seconds: Counter,
-    open_files: Gauge,
-    open_files_max: Gauge,
-    virtual_bytes: Gauge,
-    virtual_bytes_max: Gauge,
-    resident_bytes: Gauge,
-    threads: Gauge,
-}
-
-impl ProcessMetrics {
-    fn new(registry: &Registry) -> Self {
-        if let Some(started) = Usage::read().and_then(|usage| usage.started_at()) {
-            registry.gauge("process_start_time_seconds").set(started);
-        }
-        Self {
-            cpu_seconds: registry.counter("process_cpu_seconds_total"),
-            open_files: registry.gauge("process_open_fds"),
-            open_files_max: registry.gauge("process_max_fds"),
-            virtual_bytes: registry.gauge("process_virtual_memory_bytes"),
-            virtual_bytes_max: registry.gauge("process_virtual_memory_max_bytes"),
-            resident_bytes: registry.gauge("process_resident_memory_bytes"),
-            threads: registry.gauge("process_threads"),
-        }
+    if let Some(tls) = tls {
+        let host = node.host().clone();
+        let seconds_left = registry.gauge("consul.agent.tls.cert.expiry");
+        registry.before_reading(move || {
+            // A reload may have replaced the certificate.
+            if let Some(expires_at) = tls.expires_at() {
+                seconds_left.set(expires_at as f64 - host.wall.now_ms() as f64 / 1_000.0);
+            }
+        });
     }
+}
 
-    fn measure(&self) {
+/// Registers what Linux knows of this process.
+fn register_process(registry: &Registry) {
+    if let Some(started) = Usage::read().and_then(|usage| usage.started_at()) {
+        registry.gauge("process_start_time_seconds").set(started);
+    }
+    let cpu_seconds = registry.counter("process_cpu_seconds_total");
+    let open_files = registry.gauge("process_open_fds");
+    let open_files_max = registry.gauge("process_max_fds");
+    let virtual_bytes = registry.gauge("process_virtual_memory_bytes");
+    let virtual_bytes_max = registry.gauge("process_virtual_memory_max_bytes");
+    let resident_bytes = registry.gauge("process_resident_memory_bytes");
+    let threads = registry.gauge("process_threads");
+    registry.before_reading(move || {
         if let Some(usage) = Usage::read() {
-            self.cpu_seconds.raise_to(usage.cpu_seconds);
-            self.virtual_bytes.set(usage.virtual_bytes);
-            self.resident_bytes.set(usage.resident_bytes);
-            self.threads.set(usage.threads);
+            cpu_seconds.raise_to(usage.cpu_seconds);
+            virtual_bytes.set(usage.virtual_bytes);
+            resident_bytes.set(usage.resident_bytes);
+            threads.set(usage.threads);
         }
-        if let Some(count) = open_files() {
-            self.open_files.set(count as f64);
+        if let Some(count) = count_open_files() {
+            open_files.set(count as f64);
         }
         // Prometheus has -1 for no limit.
         let limit = |resource| getrlimit(resource).current.map_or(-1.0, |limit| limit as f64);
-        self.open_files_max.set(limit(Resource::Nofile));
-        self.virtual_bytes_max.set(limit(Resource::As));
-    }
+        open_files_max.set(limit(Resource::Nofile));
+        virtual_bytes_max.set(limit(Resource::As));
+    });
 }
 
 /// How many files are open. Before Linux 6.2, they have to be counted one by one.
-fn open_files() -> Option<usize> {
+fn count_open_files() -> Option<usize> {
     const FILES: &str = "/proc/self/fd";
     match std::fs::metadata(FILES).ok()?.len() {
         // Reading the directory takes a file, too.
@@ -131,25 +118,6 @@ impl Usage {
         let stat = std::fs::read_to_string("/proc/stat").ok()?;
         let machine = stat.lines().find_map(|line| line.strip_prefix("btime "))?;
         Some(machine.trim().parse::<f64>().ok()? + self.started_seconds)
-    }
-}
-
-/// The certificate of HTTPS, which a reload may replace.
-struct Certificate {
-    host: Host,
-    tls: Arc<Tls>,
-    seconds_left: Gauge,
-}
-
-impl Certificate {
-    fn new(registry: &Registry, host: Host, tls: Arc<Tls>) -> Self {
-        Self { host, tls, seconds_left: registry.gauge("consul.agent.tls.cert.expiry") }
-    }
-
-    fn measure(&self) {
-        if let Some(expires_at) = self.tls.expires_at() {
-            self.seconds_left.set(expires_at as f64 - self.host.wall.now_ms() as f64 / 1_000.0);
-        }
     }
 }
 
@@ -221,8 +189,7 @@ mod tests {
     #[test]
     fn a_process_is_measured_when_its_metrics_are_read() {
         let registry = Registry::new(0);
-        let process = ProcessMetrics::new(&registry);
-        registry.before_reading(move || process.measure());
+        register_process(&registry);
         let text = format!("{:?}", registry.read());
         assert!(registry.gauge("process_open_fds").value() >= 3.0, "{text}");
     }
