@@ -21,7 +21,6 @@ pub(super) use self::adoption::{check, take_over};
 use super::terms::proposal_bytes_max;
 
 /// What the agent keeps of this part while it runs.
-#[derive(Clone)]
 pub(super) struct Consul {
     /// `None` unless the settings open the server port to Consul's protocol.
     port: Option<ConsulPort>,

@@ -171,7 +171,7 @@ pub(super) struct Reloader {
     current: Settings,
     /// The largest command that the log was started for.
     proposal_bytes_max: usize,
-    parts: Parts,
+    pub(super) parts: Parts,
 }
 
 /// Rereads all configuration sources that the agent was started with.
@@ -213,11 +213,6 @@ impl Reloader {
     /// The current settings.
     pub(super) fn current(&self) -> &Settings {
         &self.current
-    }
-
-    /// Ends the watches, and waits until their handlers have ended.
-    pub(super) async fn stop_watches(&mut self) {
-        self.parts.watches.stop().await;
     }
 
     /// Reads the configuration again, and says which changes need a restart, if any. An error says why nothing was

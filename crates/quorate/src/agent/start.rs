@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use quorate_agent::Agent;
 use quorate_base::metrics::Registry;
 use quorate_base::{Host, MemoryDisk};
 use quorate_http::{Local, Server};
@@ -56,9 +55,6 @@ pub(super) struct Running {
     pub(super) cluster: Cluster,
     /// Whether it is a server that works without other nodes.
     pub(super) is_self_sufficient: bool,
-    server: Server,
-    consul: Consul,
-    agent: Agent,
     check_thread: Arc<SideThread>,
     http_thread: Option<Arc<SideThread>>,
     failover: Option<failover::Running>,
@@ -158,13 +154,13 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
 
     let parts = Parts {
         log,
-        server: server.clone(),
-        agent: agent.clone(),
+        server,
+        agent,
         node: node.clone(),
         watches,
         tls,
         node_tls,
-        consul: consul.clone(),
+        consul,
         failover: failover_api,
         dns,
         telemetry,
@@ -177,9 +173,6 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         reloader,
         cluster,
         is_self_sufficient: ports.is_self_sufficient,
-        server,
-        consul,
-        agent,
         check_thread,
         http_thread,
         failover,
@@ -193,27 +186,28 @@ impl Running {
     /// Transfers leadership, lets watch handlers and clients finish, then stops the node. If `leaving` is set, it
     /// leaves the cluster permanently.
     pub(super) async fn end_in_order(&mut self, leaving: Option<Askers>) {
-        self.agent.freeze_checks();
-        self.consul.drain();
+        let drain = self.reloader.current().drain;
+        let Parts { server, agent, consul, watches, .. } = &mut self.reloader.parts;
+        agent.freeze_checks();
+        consul.drain();
         self.node.hand_over().await;
         if let Some(failover) = &self.failover {
             failover.stop();
         }
-        self.reloader.stop_watches().await;
+        watches.stop().await;
         let asking = leaving.as_ref().map_or(0, Vec::len);
-        let open = self.server.drain(asking).await;
+        let open = server.drain(asking).await;
         if open > asking {
             warn!(open, "connections were still busy at the shutdown deadline");
         }
-        let drain = self.reloader.current().drain;
-        if tokio::time::timeout(drain, self.agent.settle()).await.is_err() {
+        if tokio::time::timeout(drain, agent.settle()).await.is_err() {
             warn!("the last statuses of checks are not on disk: writing them took too long");
         }
         if let Some(askers) = leaving {
-            self.agent.stop_syncing().await;
+            agent.stop_syncing().await;
             self.cluster.leave(&self.node, LEAVE_TIMEOUT).await;
             drop(askers);
-            self.server.drain(0).await;
+            server.drain(0).await;
         }
         if let Some(thread) = &self.lease_thread {
             thread.stop();
