@@ -57,8 +57,7 @@ impl quorate_cli::Agent for Agent {
     }
 
     fn send_metrics(&self, settings: watch::Receiver<TelemetrySettings>, metrics: Registry) {
-        let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
-        RealSpawn.spawn(Box::pin(agent::send_metrics(settings, hostname, metrics)));
+        RealSpawn.spawn(Box::pin(agent::send_metrics(settings, metrics)));
     }
 
     fn hand_back(&self, data_directory: &Path, is_forced: bool) -> anyhow::Result<quorate_cli::HandedBack> {

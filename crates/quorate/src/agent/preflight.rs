@@ -10,7 +10,7 @@ use quorate_http::tls::Tls;
 
 use super::identity::Identity;
 use super::{certificates, cluster, consul, failover, files, last_seen, lease, listening};
-use quorate_config::settings::{HttpSettings, Mode, NodeTls};
+use quorate_config::settings::{HttpSettings, Mode};
 use quorate_config::{ConfigError, Purpose, Settings};
 
 /// Fails with every reason why an agent with these settings would not start. Otherwise returns warnings: about
@@ -26,7 +26,7 @@ pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<Vec<String>
     }
     let checked = [
         check_http(&settings.http),
-        check_node_tls(&settings.peers.tls),
+        cluster::tls(settings, &Host::real()).map(drop),
         review.error.map_or(Ok(()), |error| Err(anyhow::Error::msg(error))),
         certificates::issuing(settings, &Host::real()).map(drop),
         check_sockets(&settings.http),
@@ -60,12 +60,6 @@ fn check_http(http: &HttpSettings) -> anyhow::Result<()> {
     if let Some(files) = http.tls.as_ref().filter(|files| files.issuer_file.is_none()) {
         Tls::new(files).map_err(|error| anyhow::anyhow!(http.tls_problem(&error)))?;
     }
-    Ok(())
-}
-
-fn check_node_tls(tls: &NodeTls) -> anyhow::Result<()> {
-    let settings = tls.load().map_err(anyhow::Error::msg)?;
-    quorate_peer::Tls::new(&Host::real(), settings).context("TLS between nodes")?;
     Ok(())
 }
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use quorate_base::metrics::Registry;
 use quorate_base::{Host, MemoryDisk};
-use quorate_http::{Local, Server};
+use quorate_http::Server;
 use quorate_node::{Cluster, Config, Handle};
 use quorate_protocol::{Consistency, NodeId, StatusFreshness, calls};
 use tokio::sync::watch;
@@ -132,7 +132,8 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let agent = local.agent.clone();
     node.receive_events(Arc::new(events::Receiver::new(settings, &node, &agent)));
 
-    let server = http_server(settings, id, file_limit, &node, local, &metrics);
+    let fixed = http_settings(settings, id, file_limit);
+    let server = Server::with_agent(node.clone(), fixed, terms(settings), metrics.clone(), Some(local));
     let http_host = match &http_thread {
         Some(thread) => Host { tasks: thread.clone(), ..host.clone() },
         None => host.clone(),
@@ -146,7 +147,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let in_use = InUse { settings, node: &node, node_tls: &node_tls, https: tls.as_ref(), failover_api: failover_tls };
     Expiry::watch(&host, &metrics, in_use, outcomes.accepted());
     let (telemetry, telemetry_settings) = watch::channel(settings.process.telemetry.clone());
-    host.spawn(telemetry::send(telemetry_settings, hostname(), metrics));
+    host.spawn(telemetry::send(telemetry_settings, metrics));
     let mut watches = Watches::new(&host, agent.guard());
     watches.replace(settings.definitions.watches.clone(), settings);
     // Test containers and scripts wait for this Consul log line.
@@ -294,23 +295,6 @@ async fn say_what_was_recovered(node: Handle) {
         let services = counts.instances;
         info!(index, keys, nodes, services, "recovered the data");
     }
-}
-
-/// The hostname, which Consul includes in gauge names.
-fn hostname() -> String {
-    rustix::system::uname().nodename().to_string_lossy().into_owned()
-}
-
-fn http_server(
-    settings: &Settings,
-    id: NodeId,
-    file_limit: Option<u64>,
-    node: &Handle,
-    local: Local,
-    metrics: &Registry,
-) -> Server {
-    let own = http_settings(settings, id, file_limit);
-    Server::with_agent(node.clone(), own, terms(settings), metrics.clone(), Some(local))
 }
 
 fn serve_http(host: &Host, server: &Server, listeners: Vec<quorate_http::Listener>) {

@@ -17,8 +17,10 @@ use quorate_config::settings::TelemetrySettings;
 /// The maximum packet size: what fits into an Ethernet frame after the IPv6 and UDP headers.
 const PACKET_BYTES_MAX: usize = 1_432;
 
-/// Sends metrics for as long as it is polled, by the current settings. `hostname` is the machine's.
-pub(crate) async fn send(mut settings: watch::Receiver<TelemetrySettings>, hostname: String, registry: Registry) {
+/// Sends metrics for as long as it is polled, by the current settings.
+pub(crate) async fn send(mut settings: watch::Receiver<TelemetrySettings>, registry: Registry) {
+    // Consul includes it in the names of gauges.
+    let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let mut sender = Sender { settings: TelemetrySettings::default(), hostname, sent: BTreeMap::new() };
     loop {
         if !settings.borrow().has_target() {

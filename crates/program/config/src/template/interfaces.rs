@@ -33,9 +33,8 @@ pub(crate) fn of_this_machine() -> Addresses {
         if !names.contains(&one.interface_name) {
             names.push(one.interface_name.clone());
         }
-        let ip = one.address.as_ref().and_then(ip);
-        let Some(address) = ip else { continue };
-        let prefix = one.netmask.as_ref().and_then(ip_of_mask).map_or(0, ones);
+        let Some(address) = one.address.as_ref().and_then(ip) else { continue };
+        let prefix = one.netmask.as_ref().and_then(ip).map_or(0, ones);
         let is_default = default.as_ref() == Some(&one.interface_name);
         addresses.push(InterfaceAddress { name: one.interface_name, flags: one.flags, address, prefix, is_default });
     }
@@ -46,10 +45,6 @@ pub(crate) fn of_this_machine() -> Addresses {
 fn ip(address: &nix::sys::socket::SockaddrStorage) -> Option<IpAddr> {
     let v4 = address.as_sockaddr_in().map(|v4| IpAddr::V4(v4.ip()));
     v4.or_else(|| address.as_sockaddr_in6().map(|v6| IpAddr::V6(v6.ip())))
-}
-
-fn ip_of_mask(mask: &nix::sys::socket::SockaddrStorage) -> Option<IpAddr> {
-    ip(mask)
 }
 
 fn ones(mask: IpAddr) -> u8 {
