@@ -22,13 +22,13 @@ use quorate_base::{Host, text_file};
 use quorate_config::Settings;
 use quorate_gossip::MEMBERS_FILE;
 use quorate_gossip::keyring::{self, Keyring};
+use quorate_gossip::pool::SerfSnapshot;
 use quorate_protocol::migration::{ANY_POOL_FILE, MIGRATION_FILE, OWN_POOL_FILE};
 use tracing::{info, warn};
 
 pub(crate) use self::back::hand_back;
 pub(super) use self::defined::note_services;
 use self::marker::Marker;
-use self::serf::Snapshot;
 use crate::agent::data_directory::{
     Adopted, adopted_directory, agent_directory, directory_of_consul, gossip_directory, serf_directory,
 };
@@ -48,8 +48,8 @@ struct Belongings {
 pub(crate) fn check(settings: &Settings) -> anyhow::Result<Vec<String>> {
     let host = Host::real();
     let Some(directory) = directory_of_consul(settings) else { return Ok(Vec::new()) };
-    let snapshot = Snapshot::read(&host, directory)?;
-    if Marker::read(&host, directory)?.is_some_and(|marker| marker.digest == snapshot.digest()) {
+    let snapshot = serf::read(&host, directory)?;
+    if Marker::read(&host, directory)?.is_some_and(|marker| marker.digest == serf::digest(&snapshot)) {
         return Ok(Vec::new());
     }
     Ok(read_consul(settings, &host, directory)?.registrations.warnings)
@@ -63,8 +63,8 @@ pub(crate) fn take_over(settings: &Settings, host: &Host) -> anyhow::Result<Opti
     host.disk.create_directory(&adopted).with_context(|| adopted.display().to_string())?;
     let lock = running::lock(host, directory)?;
     running::refuse_taken_port(host, settings.addresses.gossip)?;
-    let snapshot = Snapshot::read(host, directory)?;
-    let digest = snapshot.digest();
+    let snapshot = serf::read(host, directory)?;
+    let digest = serf::digest(&snapshot);
     let now_ms = host.wall.now_ms();
     note_services(settings);
     let marker = match Marker::read(host, directory)? {
@@ -96,7 +96,7 @@ fn read_keys(host: &Host, directory: &Path) -> anyhow::Result<Option<Keyring>> {
     Keyring::load(&*host.disk, directory).with_context(|| directory.join(keyring::FILE).display().to_string())
 }
 
-fn copy(settings: &Settings, host: &Host, directory: &Path, snapshot: &Snapshot) -> anyhow::Result<()> {
+fn copy(settings: &Settings, host: &Host, directory: &Path, snapshot: &SerfSnapshot) -> anyhow::Result<()> {
     let Belongings { registrations, tokens, keys } = read_consul(settings, host, directory)?;
     // Half a copy must never be handed back.
     Marker::remove(host, directory)?;

@@ -15,8 +15,7 @@ use quorate_gossip::pool::SavedState;
 use quorate_node::AgentToken;
 
 use super::marker::Marker;
-use super::serf::Snapshot;
-use super::{Belongings, defined, read_keys, running};
+use super::{Belongings, defined, read_keys, running, serf};
 use crate::agent::data_directory::{
     adopted_directory, agent_directory, gossip_directory, serf_directory, serf_snapshot,
 };
@@ -34,9 +33,9 @@ pub(crate) fn hand_back(directory: &Path, is_forced: bool) -> anyhow::Result<Han
     let marker = marker.with_context(|| format!("Quorate has not taken over {place} from a Consul client agent"))?;
     let _lock = running::lock(host, directory)?;
     running::refuse_consul(directory)?;
-    let snapshot = Snapshot::read(host, directory)?;
+    let snapshot = serf::read(host, directory)?;
     ensure!(
-        is_forced || snapshot.digest() == marker.digest || snapshot.is_handed_back(),
+        is_forced || serf::digest(&snapshot) == marker.digest || snapshot.is_handed_back(),
         "Consul has run in {place} after Quorate, so its files are newer; to replace them anyway, add -force"
     );
     ensure!(
@@ -54,7 +53,7 @@ pub(crate) fn hand_back(directory: &Path, is_forced: bool) -> anyhow::Result<Han
     if let Some(keys) = keys {
         keys.save(&*host.disk, &serf_directory(directory)).context("the gossip keys")?;
     }
-    Snapshot(snapshot.continued(&members)).write(host, directory).context("the list of members")?;
+    serf::write(host, directory, &snapshot.continued(&members)).context("the list of members")?;
     registrations.warnings.extend(reset_checks(&registrations));
     Ok(HandedBack {
         services: registrations.services(),
