@@ -187,8 +187,10 @@ async fn on_own_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'sta
     /// Later reloads wait for this one. Reading thousands of files takes about a second.
     const READ_TIMEOUT: Duration = Duration::from_secs(30);
     let (sender, receiver) = oneshot::channel();
+    // Boxed, so that the code that starts a thread compiles once.
+    let job: Box<dyn FnOnce() + Send> = Box::new(move || drop(sender.send(work())));
     let thread = std::thread::Builder::new().name("reload".to_owned());
-    thread.spawn(move || drop(sender.send(work()))).map_err(|error| format!("no thread to read on: {error}"))?;
+    thread.spawn(job).map_err(|error| format!("no thread to read on: {error}"))?;
     let read = tokio::time::timeout(READ_TIMEOUT, receiver).await;
     let read =
         read.map_err(|_| format!("the configuration was not read within {READ_TIMEOUT:?}; is a file system hung?"))?;

@@ -30,7 +30,7 @@ pub(super) fn start(settings: &AuditFile, lost: &Lost) -> io::Result<Queue> {
         String::new()
     };
     let writer = Writer { settings: settings.clone(), output: None, is_failing: false };
-    Queue::with_room("log-audit", BYTES_WAITING_MAX, writer, lost.clone(), say_lost)
+    Queue::with_room("log-audit", BYTES_WAITING_MAX, Box::new(writer), lost.clone(), Box::new(say_lost))
 }
 
 struct Writer {

@@ -55,16 +55,16 @@ impl Queue {
         lost: Lost,
         say_lost: impl Fn(u64) -> String + Send + 'static,
     ) -> std::io::Result<Self> {
-        Self::with_room(name, BYTES_WAITING_MAX, sink, lost, say_lost)
+        Self::with_room(name, BYTES_WAITING_MAX, Box::new(sink), lost, Box::new(say_lost))
     }
 
     /// Starts a queue with room for this many bytes of lines.
     pub(super) fn with_room(
         name: &str,
         bytes_max: usize,
-        sink: impl Sink,
+        sink: Box<dyn Sink>,
         lost: Lost,
-        say_lost: impl Fn(u64) -> String + Send + 'static,
+        say_lost: Box<dyn Fn(u64) -> String + Send>,
     ) -> std::io::Result<Self> {
         let waiting = Mutex::default();
         let filled = Condvar::new();
@@ -107,7 +107,7 @@ impl Shared {
     }
 
     /// Writes lines for as long as the process lives.
-    fn write_to(&self, mut sink: impl Sink, say_lost: impl Fn(u64) -> String) {
+    fn write_to(&self, mut sink: Box<dyn Sink>, say_lost: impl Fn(u64) -> String) {
         let mut missing = 0;
         loop {
             let (lines, lost) = self.take();
