@@ -2,7 +2,7 @@
 
 use crate::expression::{Comparison, Expression, Test};
 use crate::go_regex::{self, Pattern};
-use crate::go_text::{parse_bool, parse_int, quote};
+use crate::go_text::{parse_bool, parse_int, quoted};
 use crate::predicate::{PlaceTest, Predicate, Step};
 use crate::schema::{Kind, Schema, SelectorStep};
 
@@ -125,10 +125,6 @@ impl Compiler<'_> {
         self.weight_bytes += pattern.weight_bytes();
         Ok(pattern)
     }
-}
-
-fn quoted(bytes: &[u8]) -> String {
-    quote(bytes, "\\\"")
 }
 
 /// A selector as error texts show it: its parts joined by dots, however they were written.

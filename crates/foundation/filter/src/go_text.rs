@@ -3,8 +3,12 @@
 
 use std::fmt::Write as _;
 
-/// Go's `%q`: the text in double quotes, with unprintable characters escaped. `quote_mark` replaces a double quote in
-/// the text.
+/// Go's `%q`: the text in double quotes, with unprintable characters escaped.
+pub fn quoted(bytes: &[u8]) -> String {
+    quote(bytes, "\\\"")
+}
+
+/// Like [`quoted`], but `quote_mark` replaces a double quote in the text.
 pub(crate) fn quote(bytes: &[u8], quote_mark: &str) -> String {
     let mut quoted = String::with_capacity(bytes.len() + 2);
     quoted.push('"');
@@ -42,7 +46,7 @@ fn push_escaped(quoted: &mut String, character: char, quote_mark: &str) {
 /// Whether Go prints the character as it is: letters, marks, numbers, punctuation, symbols and the ASCII space. Those
 /// are the ones that `escape_debug` leaves alone after another character (at the start it also escapes combining
 /// marks).
-fn is_printable(character: char) -> bool {
+pub fn is_printable(character: char) -> bool {
     match character {
         ' '..='~' => true,
         _ => {
@@ -179,7 +183,6 @@ mod tests {
 
     #[test]
     fn quotes_as_go_does() {
-        let quoted = |bytes: &[u8]| quote(bytes, "\\\"");
         assert_eq!(quoted(b"a \"b\"\\\n\x00\x7f"), r#""a \"b\"\\\n\x00\x7f""#);
         assert_eq!(
             quoted("é\u{301}\u{a0}\u{200b}\u{e0001}\u{fffd}".as_bytes()),

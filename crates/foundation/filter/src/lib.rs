@@ -22,7 +22,7 @@ mod compile;
 mod endpoints;
 mod expression;
 mod go_regex;
-mod go_text;
+pub mod go_text;
 mod grammar;
 mod predicate;
 mod schema;

@@ -1,7 +1,5 @@
 //! Values as Go's standard library parses and formats them. Clients know its error messages.
 
-use crate::path;
-
 /// Parses an unsigned number like Go's `strconv.ParseUint` in base 10, with the same errors.
 pub(crate) fn parse_unsigned(text: &str) -> Result<u64, String> {
     let error = |what: &str| format!("strconv.ParseUint: parsing {}: {what}", go_quoted(text));
@@ -43,27 +41,7 @@ pub(crate) fn float(number: f64) -> String {
 
 /// A string in quotes, as Go's `%q` writes it.
 pub(crate) fn go_quoted(text: &str) -> String {
-    let mut quoted = String::with_capacity(text.len() + 2);
-    quoted.push('"');
-    for c in text.chars() {
-        match c {
-            '"' => quoted.push_str("\\\""),
-            '\\' => quoted.push_str("\\\\"),
-            '\u{7}' => quoted.push_str("\\a"),
-            '\u{8}' => quoted.push_str("\\b"),
-            '\u{b}' => quoted.push_str("\\v"),
-            '\u{c}' => quoted.push_str("\\f"),
-            '\n' => quoted.push_str("\\n"),
-            '\r' => quoted.push_str("\\r"),
-            '\t' => quoted.push_str("\\t"),
-            c if c.is_ascii_control() => quoted.push_str(&format!("\\x{:02x}", u32::from(c))),
-            c if path::is_printable_char(c) => quoted.push(c),
-            c if u32::from(c) > 0xffff => quoted.push_str(&format!("\\U{:08x}", u32::from(c))),
-            c => quoted.push_str(&format!("\\u{:04x}", u32::from(c))),
-        }
-    }
-    quoted.push('"');
-    quoted
+    quorate_filter::go_text::quoted(text.as_bytes())
 }
 
 #[cfg(test)]

@@ -11,19 +11,7 @@ pub(crate) fn is_printable(path: &[u8]) -> bool {
     if path.iter().all(|byte| matches!(byte, b' '..=b'~')) {
         return true;
     }
-    path.utf8_chunks().flat_map(|chunk| chunk.valid().chars()).all(is_printable_char)
-}
-
-pub(crate) fn is_printable_char(c: char) -> bool {
-    if c.is_ascii() {
-        return matches!(c, ' '..='~');
-    }
-    // The standard library has the same table for its debug format: letters, marks, numbers, punctuation and symbols.
-    // It escapes combining marks only at the start of a string, hence the letter in front.
-    let mut text = [0; 5];
-    text[0] = b'a';
-    let length = c.encode_utf8(&mut text[1..]).len();
-    std::str::from_utf8(&text[..=length]).is_ok_and(|text| text.escape_debug().nth(1) == Some(c))
+    path.utf8_chunks().flat_map(|chunk| chunk.valid().chars()).all(quorate_filter::go_text::is_printable)
 }
 
 /// The clean form of a raw path that is not clean: without empty, `.` and `..` parts, but with its trailing slash.
