@@ -27,21 +27,46 @@ pub(crate) struct Options {
 impl Options {
     /// Reads all of them. The order decides which of several errors the client sees, as in Consul.
     pub(crate) fn of(parameters: &Parameters, headers: &hyper::HeaderMap) -> Result<Self, Refused> {
-        let given = Given::of(parameters);
-        let waiting = given.waiting();
-        let freshness = given.freshness(headers)?;
-        let waiting = waiting?;
+        let freshness = Self::of_freshness(parameters, headers)?;
+        let waiting = Self::of_waiting(parameters)?;
         Ok(Self { index: waiting.index, wait: waiting.wait, ..freshness })
     }
 
     /// Reads only how long to wait, where the others are ignored.
     pub(crate) fn of_waiting(parameters: &Parameters) -> Result<Self, Refused> {
-        Given::of(parameters).waiting()
+        let mut options = Self::default();
+        if let Some(text) = &value(parameters, "wait") {
+            options.wait = Some(GoDuration::parse(text).map_err(|_| Refused::bad_request("Invalid wait time"))?);
+        }
+        if let Some(text) = &value(parameters, "index") {
+            options.index = parse_unsigned(text).map_err(|_| Refused::bad_request("Invalid index"))?;
+        }
+        Ok(options)
     }
 
     /// Reads only how fresh the answer must be, where the others are ignored.
     pub(crate) fn of_freshness(parameters: &Parameters, headers: &hyper::HeaderMap) -> Result<Self, Refused> {
-        Given::of(parameters).freshness(headers)
+        let consistent = parameters.has("consistent");
+        let cached = parameters.has("cached");
+        let mut stale_max: Option<Duration> = None;
+        if let Some(text) = &value(parameters, "max_stale") {
+            let age = GoDuration::parse(text)
+                .map_err(|_| Refused::bad_request(format!("Invalid max_stale value {}", go_quoted(text))))?;
+            stale_max = (age > GoDuration(0)).then(|| age.to_std());
+        }
+        let conflict = "Cannot specify ?stale with ?consistent, conflicting semantics.";
+        let consistency = match (parameters.has("stale") || stale_max.is_some(), consistent) {
+            (true, true) => return Err(Refused::bad_request(conflict)),
+            (true, false) => Consistency::Stale(stale_max),
+            (false, true) => Consistency::Consistent,
+            (false, false) => Consistency::Default,
+        };
+        if cached && consistent {
+            let conflict = "Cannot specify ?cached with ?consistent, conflicting semantics.";
+            return Err(Refused::bad_request(conflict));
+        }
+        check_cache_control(headers)?;
+        Ok(Self { consistency, cached, ..Self::default() })
     }
 
     /// The name of the consistency in effect.
@@ -54,80 +79,9 @@ impl Options {
     }
 }
 
-/// The first value of each option, as text.
-#[derive(Default)]
-struct Given<'a> {
-    stale: bool,
-    consistent: bool,
-    cached: bool,
-    max_stale: Option<Cow<'a, str>>,
-    wait: Option<Cow<'a, str>>,
-    index: Option<Cow<'a, str>>,
-}
-
-impl<'a> Given<'a> {
-    fn of(parameters: &'a Parameters) -> Self {
-        let mut given = Self::default();
-        for (name, value) in parameters.iter() {
-            let slot = match &*name {
-                "stale" => {
-                    given.stale = true;
-                    continue;
-                }
-                "consistent" => {
-                    given.consistent = true;
-                    continue;
-                }
-                "cached" => {
-                    given.cached = true;
-                    continue;
-                }
-                "max_stale" => &mut given.max_stale,
-                "wait" => &mut given.wait,
-                "index" => &mut given.index,
-                _ => continue,
-            };
-            slot.get_or_insert(value);
-        }
-        for slot in [&mut given.max_stale, &mut given.wait, &mut given.index] {
-            // An empty value counts as none, but hides the values after it.
-            slot.take_if(|value| value.is_empty());
-        }
-        given
-    }
-
-    fn waiting(&self) -> Result<Options, Refused> {
-        let mut options = Options::default();
-        if let Some(text) = &self.wait {
-            options.wait = Some(GoDuration::parse(text).map_err(|_| Refused::bad_request("Invalid wait time"))?);
-        }
-        if let Some(text) = &self.index {
-            options.index = parse_unsigned(text).map_err(|_| Refused::bad_request("Invalid index"))?;
-        }
-        Ok(options)
-    }
-
-    fn freshness(&self, headers: &hyper::HeaderMap) -> Result<Options, Refused> {
-        let mut stale_max: Option<Duration> = None;
-        if let Some(text) = &self.max_stale {
-            let age = GoDuration::parse(text)
-                .map_err(|_| Refused::bad_request(format!("Invalid max_stale value {}", go_quoted(text))))?;
-            stale_max = (age > GoDuration(0)).then(|| age.to_std());
-        }
-        let conflict = "Cannot specify ?stale with ?consistent, conflicting semantics.";
-        let consistency = match (self.stale || stale_max.is_some(), self.consistent) {
-            (true, true) => return Err(Refused::bad_request(conflict)),
-            (true, false) => Consistency::Stale(stale_max),
-            (false, true) => Consistency::Consistent,
-            (false, false) => Consistency::Default,
-        };
-        if self.cached && self.consistent {
-            let conflict = "Cannot specify ?cached with ?consistent, conflicting semantics.";
-            return Err(Refused::bad_request(conflict));
-        }
-        check_cache_control(headers)?;
-        Ok(Options { consistency, cached: self.cached, ..Options::default() })
-    }
+/// The first value of an option. An empty one counts as none, but hides the values after it.
+fn value<'a>(parameters: &'a Parameters, name: &str) -> Option<Cow<'a, str>> {
+    Some(parameters.first_bytes(name)).filter(|bytes| !bytes.is_empty()).map(String::from_utf8_lossy)
 }
 
 /// The header limits the age of a cached answer. Cached answers are always current here, so it is only validated.
@@ -152,7 +106,8 @@ mod tests {
     #[test]
     fn only_the_first_value_of_an_option_counts() {
         let parameters = Parameters::parse("index=&index=5&wait=1s&wait=2s&stale").unwrap();
-        let given = Given::of(&parameters);
-        assert_eq!((given.index.clone(), given.wait.as_deref(), given.stale), (None, Some("1s"), true));
+        let options = Options::of(&parameters, &hyper::HeaderMap::new()).unwrap();
+        assert_eq!((options.index, options.wait), (0, Some(GoDuration::SECOND)));
+        assert_eq!(options.consistency, Consistency::Stale(None));
     }
 }
