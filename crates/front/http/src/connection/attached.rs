@@ -13,6 +13,7 @@ use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::{HttpService, service_fn};
 use hyper::{Request, Response, Version};
+use hyper_util::rt::TokioIo;
 use tokio::time::Instant;
 
 use super::audited;
@@ -83,7 +84,7 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
     let head_bytes_max = server.in_force().terms.head_bytes_max.max(HEAD_BYTES_FLOOR);
     builder.title_case_headers(true).max_headers(HEADERS_MAX).max_buf_size(head_bytes_max).header_read_timeout(None);
     builder.keep_alive(!server.is_draining());
-    let mut connection = Box::new(builder.serve_connection(wire, service));
+    let mut connection = Box::new(builder.serve_connection(TokioIo::new(wire), service));
     let mut draining = server.draining.subscribe();
     let mut is_stopping = false;
     let mut timers = Timers::new(traffic.waiting());
@@ -114,7 +115,7 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
         }
     };
     let parts = connection.into_parts();
-    let (stream, rest) = parts.io.into_parts(&parts.read_buf);
+    let (stream, rest) = parts.io.into_inner().into_parts(&parts.read_buf);
     Some(match answer {
         Some(answer) => Detached::Parked(Parked { stream, rest, answer }),
         None if !rest.is_empty() => Detached::Begun(Wire::new(stream, rest)),
@@ -123,7 +124,11 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
 }
 
 /// Drives hyper. Ready with `None` when the connection has ended, or with the answer of a request that was parked.
-fn poll<S>(connection: &mut http1::Connection<Wire, S>, traffic: &Traffic, cx: &mut Context<'_>) -> Poll<Option<Answer>>
+fn poll<S>(
+    connection: &mut http1::Connection<TokioIo<Wire>, S>,
+    traffic: &Traffic,
+    cx: &mut Context<'_>,
+) -> Poll<Option<Answer>>
 where
     S: HttpService<Incoming, ResBody = Sent, Error = Infallible>,
 {

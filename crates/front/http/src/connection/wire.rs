@@ -9,10 +9,8 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
-use hyper::rt::{Read, ReadBufCursor, Write};
-use hyper_util::rt::TokioIo;
 use quorate_base::panics::OrAbort as _;
-use tokio::io::{AsyncRead, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::request_line::RequestLines;
 use crate::reply::Reply;
@@ -23,7 +21,7 @@ pub(super) type Answer = Pin<Box<dyn Future<Output = Reply> + Send>>;
 
 /// A stream, preceded by bytes that were already read.
 pub(super) struct Wire {
-    stream: TokioIo<Stream>,
+    stream: Stream,
     /// Escaped bytes that did not fit into hyper's buffer.
     escaped: Bytes,
     before: Bytes,
@@ -53,22 +51,16 @@ pub(super) struct Traffic {
 
 impl Wire {
     pub(super) fn new(stream: Stream, before: Bytes) -> Self {
-        Self {
-            stream: TokioIo::new(stream),
-            escaped: Bytes::new(),
-            before,
-            lines: RequestLines::default(),
-            traffic: Arc::default(),
-        }
+        Self { stream, escaped: Bytes::new(), before, lines: RequestLines::default(), traffic: Arc::default() }
     }
 
     /// Whether the stream is plain TCP, so that requests on it can be parked.
     pub(super) fn is_plain(&self) -> bool {
-        self.stream.inner().as_tcp().is_some()
+        self.stream.as_tcp().is_some()
     }
 
     pub(super) fn stream(&self) -> &Stream {
-        self.stream.inner()
+        &self.stream
     }
 
     pub(super) fn traffic(&self) -> Arc<Traffic> {
@@ -80,7 +72,7 @@ impl Wire {
     pub(super) fn into_parts(self, of_hyper: &[u8]) -> (Stream, Bytes) {
         // Copied, since even an empty slice of hyper's buffer would keep all of it.
         let rest = [of_hyper, &self.escaped, &self.before].concat().into();
-        (self.stream.into_inner(), rest)
+        (self.stream, rest)
     }
 }
 
@@ -164,67 +156,42 @@ pub(super) enum Waiting {
     Client { bytes_written: u64 },
 }
 
-impl Read for Wire {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: ReadBufCursor<'_>) -> Poll<io::Result<()>> {
-        let this = &mut *self;
-        let source = Source {
-            stream: this.stream.inner_mut(),
-            escaped: &mut this.escaped,
-            before: &mut this.before,
-            lines: &mut this.lines,
-            traffic: &this.traffic,
-        };
-        ready!(Pin::new(&mut TokioIo::new(source)).poll_read(cx, buffer))?;
-        this.traffic.reads.fetch_add(1, Ordering::Relaxed);
-        Poll::Ready(Ok(()))
-    }
-}
-
-/// The source of hyper's reads. It lives for a single read, since only Tokio's buffers show what was read.
-struct Source<'a> {
-    stream: &'a mut Stream,
-    escaped: &'a mut Bytes,
-    before: &'a mut Bytes,
-    lines: &'a mut RequestLines,
-    traffic: &'a Traffic,
-}
-
-impl AsyncRead for Source<'_> {
+impl AsyncRead for Wire {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let this = &mut *self;
-        if !this.escaped.is_empty() {
-            move_into(buffer, this.escaped);
-            return Poll::Ready(Ok(()));
-        }
-        let filled = buffer.filled().len();
-        if this.before.is_empty() {
-            ready!(Pin::new(&mut *this.stream).poll_read(cx, buffer))?;
-        } else {
-            move_into(buffer, this.before);
-        }
-        if buffer.filled().len() == filled && buffer.remaining() > 0 {
-            this.traffic.ended.store(true, Ordering::Relaxed);
-            // Hyper would take this for the end of the connection. It reads again after the answer is written.
-            if this.lines.is_between_requests() && this.traffic.is_answering() {
-                return Poll::Pending;
-            }
-        }
-        if let Some(escaped) = this.lines.pass(&buffer.filled()[filled..]) {
-            buffer.set_filled(filled);
-            *this.escaped = escaped.into();
-            move_into(buffer, this.escaped);
-        }
+        ready!(self.poll_escaped(cx, buffer))?;
+        self.traffic.reads.fetch_add(1, Ordering::Relaxed);
         Poll::Ready(Ok(()))
     }
-}
-
-/// Moves as much as fits.
-fn move_into(buffer: &mut ReadBuf<'_>, bytes: &mut Bytes) {
-    let count = buffer.remaining().min(bytes.len());
-    buffer.put_slice(&bytes.split_to(count));
 }
 
 impl Wire {
+    /// Reads the next bytes, with their request lines escaped.
+    fn poll_escaped(&mut self, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        if !self.escaped.is_empty() {
+            move_into(buffer, &mut self.escaped);
+            return Poll::Ready(Ok(()));
+        }
+        let filled = buffer.filled().len();
+        if self.before.is_empty() {
+            ready!(Pin::new(&mut self.stream).poll_read(cx, buffer))?;
+        } else {
+            move_into(buffer, &mut self.before);
+        }
+        if buffer.filled().len() == filled && buffer.remaining() > 0 {
+            self.traffic.ended.store(true, Ordering::Relaxed);
+            // Hyper would take this for the end of the connection. It reads again after the answer is written.
+            if self.lines.is_between_requests() && self.traffic.is_answering() {
+                return Poll::Pending;
+            }
+        }
+        if let Some(escaped) = self.lines.pass(&buffer.filled()[filled..]) {
+            buffer.set_filled(filled);
+            self.escaped = escaped.into();
+            move_into(buffer, &mut self.escaped);
+        }
+        Poll::Ready(Ok(()))
+    }
+
     fn wrote(&self, result: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
         self.traffic.unflushed.store(true, Ordering::Relaxed);
         if let Poll::Ready(Ok(count)) = &result {
@@ -234,7 +201,13 @@ impl Wire {
     }
 }
 
-impl Write for Wire {
+/// Moves as much as fits.
+fn move_into(buffer: &mut ReadBuf<'_>, bytes: &mut Bytes) {
+    let count = buffer.remaining().min(bytes.len());
+    buffer.put_slice(&bytes.split_to(count));
+}
+
+impl AsyncWrite for Wire {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let result = Pin::new(&mut self.stream).poll_write(cx, bytes);
         self.wrote(result)
