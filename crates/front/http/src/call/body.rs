@@ -27,20 +27,18 @@ impl Call {
 
     /// Reads the body. One that is too large is refused by its announced length before anything is kept, or else as
     /// soon as it has grown too large.
-    pub(crate) async fn take_body(
-        &mut self,
-        bytes_max: usize,
-        too_large: impl Fn(Option<u64>) -> Refused,
-    ) -> Result<Bytes, Refused> {
+    ///
+    /// The error points to `setting`, if the limit is configurable.
+    pub(crate) async fn take_body(&mut self, bytes_max: usize, setting: Option<&str>) -> Result<Bytes, Refused> {
         let announced = self.content_length();
         if announced.is_some_and(|length| length > bytes_max as u64) {
-            return Err(too_large(announced));
+            return Err(too_large(announced, bytes_max, setting));
         }
         let mut pace = Pace::new(self.server.settings.stall_timeout).within(self.server.settings.read_timeout);
         let mut whole = Vec::new();
         while let Some(piece) = pace.next_piece(&mut self.body).await? {
             if whole.len() + piece.len() > bytes_max {
-                return Err(too_large(None));
+                return Err(too_large(None, bytes_max, setting));
             }
             let is_all = whole.is_empty() && self.body.is_at_end();
             self.charge(if is_all { piece.len() } else { growth(&whole, piece.len()) }).await?;
@@ -65,11 +63,7 @@ impl Call {
 
     /// Reads a JSON body, up to the limit for those.
     pub(crate) async fn take_json_body(&mut self) -> Result<Bytes, Refused> {
-        let bytes_max = self.server.settings.body_bytes_max;
-        self.take_body(bytes_max, |_| {
-            Refused::too_large(format!("Request body too large, max size: {bytes_max} bytes"))
-        })
-        .await
+        self.take_body(self.server.settings.body_bytes_max, None).await
     }
 
     /// Reads a JSON body and decodes it. The error begins with `failed`.
@@ -92,6 +86,16 @@ impl Call {
         let body = self.take_json_body().await?;
         self.server.decode(body, move |body| without_namespace(body, failed)).await
     }
+}
+
+/// Refuses a body that is too large. Where a setting is the limit, the text is Consul's.
+fn too_large(announced: Option<u64>, bytes_max: usize, setting: Option<&str>) -> Refused {
+    const SEE: &str = "https://www.consul.io/docs/agent/config/config-files";
+    let announced = announced.map(|bytes| format!("({bytes} bytes)")).unwrap_or_default();
+    Refused::too_large(match setting {
+        Some(name) => format!("Request body{announced} too large, max size: {bytes_max} bytes. See {SEE}#{name}."),
+        None => format!("Request body too large, max size: {bytes_max} bytes"),
+    })
 }
 
 /// Decodes a body. If it names a namespace, the error says why that field is unknown.

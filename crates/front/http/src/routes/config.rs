@@ -82,12 +82,8 @@ fn cas(call: &Call) -> Result<Option<u64>, Refused> {
 
 pub(super) async fn chain(mut call: Call) -> Result<Outcome, Refused> {
     let service = call.named("Missing chain name")?;
-    let too_large = |_| Refused::too_large(format!("Request body too large, max size: {OVERRIDES_BYTES_MAX} bytes"));
-    let overrides = if call.head.method == Method::POST {
-        call.take_body(OVERRIDES_BYTES_MAX, too_large).await?
-    } else {
-        "{}".into()
-    };
+    let overrides =
+        if call.head.method == Method::POST { call.take_body(OVERRIDES_BYTES_MAX, None).await? } else { "{}".into() };
     let options = chain_options(&overrides, &call.parameters.first("compile-dc")).map_err(Refused::bad_request)?;
     let chain = ConfigQuery::Chain { service, options };
     let parse = |call: &Call| query(call, chain.clone(), ConfigForm::Derived);

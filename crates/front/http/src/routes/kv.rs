@@ -81,17 +81,7 @@ pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
 /// Reads the value of a key.
 pub(super) async fn take_value(call: &mut Call) -> Result<Bytes, Refused> {
     let bytes_max = call.server.in_force().terms.kv_value_bytes_max;
-    call.take_body(bytes_max, too_large(bytes_max, "kv_max_value_size")).await
-}
-
-/// Makes Consul's refusal of a body that is larger than a setting allows, given its announced length.
-pub(super) fn too_large(bytes_max: usize, setting: &'static str) -> impl Fn(Option<u64>) -> Refused {
-    const SEE: &str = "https://www.consul.io/docs/agent/config/config-files";
-    move |announced| {
-        let announced = announced.map(|bytes| format!("({bytes} bytes)")).unwrap_or_default();
-        let text = format!("Request body{announced} too large, max size: {bytes_max} bytes. See {SEE}#{setting}.");
-        Refused::too_large(text)
-    }
+    call.take_body(bytes_max, Some("kv_max_value_size")).await
 }
 
 pub(super) async fn delete(call: Call) -> Result<Outcome, Refused> {

@@ -11,7 +11,7 @@ use quorate_protocol::{Freshness, InvalidStep, Txn, TxnAnswer, calls, validate};
 use quorate_state::{CatalogVerb, Check, KeyOperation, KeyValue, KeyVerb, TxnError, TxnOperation, TxnResult};
 use serde::{Serialize, Serializer};
 
-use super::{kv, registration};
+use super::registration;
 use crate::call::Call;
 use crate::encode;
 use crate::go::go_quoted;
@@ -140,7 +140,7 @@ async fn take_body(call: &mut Call) -> Result<Bytes, Refused> {
         let in_force = call.server.in_force();
         in_force.terms.txn_body_bytes_max.max(in_force.terms.kv_value_bytes_max)
     };
-    call.take_body(bytes_max, kv::too_large(bytes_max, "txn_max_req_len")).await
+    call.take_body(bytes_max, Some("txn_max_req_len")).await
 }
 
 fn convert(wanted: Vec<api::TxnOperation>, terms: &Terms) -> Result<Txn, Refused> {
