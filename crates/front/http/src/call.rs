@@ -161,12 +161,12 @@ impl Call {
     }
 
     /// Hands the client's request to the node, for the datacenter that the query names. The reply may come later.
-    pub(crate) async fn serve(&self, body: protocol::Body) -> Served {
-        self.serve_in(&self.parameters.first("dc"), body).await
+    pub(crate) fn serve(&self, body: protocol::Body) -> BoxFuture<'_, Served> {
+        self.serve_in(&self.parameters.first("dc"), body)
     }
 
     /// Hands the client's request to the node, for the given datacenter. An empty name means this one.
-    pub(crate) async fn serve_in(&self, datacenter: &str, body: protocol::Body) -> Served {
+    pub(crate) fn serve_in(&self, datacenter: &str, body: protocol::Body) -> BoxFuture<'_, Served> {
         if let Some(operations) = self.head.extensions.get::<Operations>() {
             operations.note(&self.server.node, datacenter, &body);
         }
@@ -177,9 +177,9 @@ impl Call {
         };
         let request = protocol::Request { datacenter: datacenter.into(), caller: self.caller(), client, body };
         if self.server.node.is_on_standby() && !self.server.node.is_remote(datacenter) {
-            return Box::pin(self.serve_on_standby(request)).await;
+            return Box::pin(self.serve_on_standby(request));
         }
-        self.server.node.serve(request).await
+        self.server.node.serve(request)
     }
 
     /// A server that waits for a migration refuses programs. With `?rehearsal`, its operator may read the state that it has.
