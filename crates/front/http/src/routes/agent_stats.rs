@@ -31,7 +31,7 @@ pub(super) async fn stats(
     let mut parts = vec![
         ("agent", agent(call).await?),
         ("build", build(settings)),
-        ("quorate", part([("version", settings.quorate_version.clone())])),
+        ("quorate", part(vec![("version", settings.quorate_version.clone())])),
         ("runtime", runtime()),
         ("serf_lan", serf(pool)),
     ];
@@ -50,7 +50,7 @@ pub(super) async fn stats(
     Ok(parts.into_iter().map(|(name, part)| (name.into(), part)).collect())
 }
 
-fn part<const COUNT: usize>(entries: [(&'static str, String); COUNT]) -> Texts {
+fn part(entries: Vec<(&'static str, String)>) -> Texts {
     entries.into_iter().map(|(name, text)| (name.into(), text.into())).collect()
 }
 
@@ -71,7 +71,7 @@ async fn agent(call: &Call) -> Result<Texts, Refused> {
             call.server.node.workers().run_if_long(is_long, count).await?
         }
     };
-    Ok(part([
+    Ok(part(vec![
         ("check_monitors", scripts.to_string()),
         ("check_ttls", ttls.to_string()),
         ("checks", checks.to_string()),
@@ -80,7 +80,7 @@ async fn agent(call: &Call) -> Result<Texts, Refused> {
 }
 
 fn build(settings: &Settings) -> Texts {
-    part([
+    part(vec![
         ("prerelease", String::new()),
         ("revision", settings.revision.clone()),
         ("version", settings.consul_version.clone()),
@@ -89,7 +89,7 @@ fn build(settings: &Settings) -> Texts {
 }
 
 fn runtime() -> Texts {
-    part([
+    part(vec![
         ("arch", std::env::consts::ARCH.into()),
         ("cpu_count", std::thread::available_parallelism().map_or(1, usize::from).to_string()),
         ("os", std::env::consts::OS.into()),
@@ -101,7 +101,7 @@ fn acl(call: &Call) -> String {
 }
 
 fn server(call: &Call, status: &Status, is_first: bool, datacenters: usize) -> Texts {
-    part([
+    part(vec![
         ("acl", acl(call)),
         ("bootstrap", is_first.to_string()),
         ("known_datacenters", datacenters.to_string()),
@@ -112,7 +112,8 @@ fn server(call: &Call, status: &Status, is_first: bool, datacenters: usize) -> T
 }
 
 fn client(call: &Call, pool: &PoolStatistics) -> Texts {
-    let mut texts = part([("acl", acl(call)), ("known_servers", pool.servers.to_string()), ("server", "false".into())]);
+    let mut texts =
+        part(vec![("acl", acl(call)), ("known_servers", pool.servers.to_string()), ("server", "false".into())]);
     if call.server.node.uses_consul_servers() {
         texts.insert("server_kind".into(), "consul".into());
     }
@@ -123,7 +124,7 @@ fn serf(pool: &PoolStatistics) -> Texts {
     let gossip = &pool.gossip;
     let [members, events, queries] = gossip.times;
     let [intents_waiting, events_waiting, queries_waiting] = gossip.waiting;
-    part([
+    part(vec![
         ("encrypted", gossip.is_encrypted.to_string()),
         ("event_queue", events_waiting.to_string()),
         ("event_time", events.to_string()),
@@ -155,7 +156,7 @@ fn raft(status: &Status, last_contact: Option<Duration>) -> Texts {
         [progress.applied, progress.committed, progress.last_log, progress.snapshot]
             .map(|at| at.map_or((0, 0), |at| (at.index, at.term)));
     let peers = status.servers.iter().filter(|server| server.voter && server.id != status.id).count();
-    part([
+    part(vec![
         ("applied_index", applied.0.to_string()),
         ("commit_index", committed.0.to_string()),
         ("fsm_pending", committed.0.saturating_sub(applied.0).to_string()),
