@@ -7,24 +7,16 @@ use quorate_node::extension::{MigrationError, Migrator};
 use quorate_protocol::RestoreError;
 use quorate_protocol::migration::Depth;
 
-use super::{Action, HandlerFuture, snapshot};
+use super::snapshot;
 use crate::call::Call;
 use crate::reply::{Outcome, Refused};
 
-pub(super) const OVERVIEW: Action = Action::Do(|call| Box::pin(overview(call)) as HandlerFuture);
-pub(super) const ADVANCE: Action = Action::Do(|call| Box::pin(advance(call)) as HandlerFuture);
-pub(super) const EXAMINE: Action = Action::Do(|call| Box::pin(examine(call)) as HandlerFuture);
-pub(super) const SAVE: Action = Action::Do(|call| Box::pin(save(call)) as HandlerFuture);
-pub(super) const RESTORE: Action = Action::Do(|call| Box::pin(restore(call)) as HandlerFuture);
-pub(super) const HAND_BACK: Action = Action::Do(|call| Box::pin(hand_back(call)) as HandlerFuture);
-pub(super) const FINISH: Action = Action::Do(|call| Box::pin(finish(call)) as HandlerFuture);
-
-async fn overview(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn overview(call: Call) -> Result<Outcome, Refused> {
     let overview = migrator(&call).await?.overview().await?;
     Ok(Outcome::Ready(call.json(&overview)))
 }
 
-async fn advance(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn advance(mut call: Call) -> Result<Outcome, Refused> {
     let migrator = migrator(&call).await?;
     let advance = quorate_json::from_slice(&call.take_json_body().await?);
     let advance = advance.map_err(|error| Refused::bad_request(format!("Request decode failed: {error}")))?;
@@ -32,7 +24,7 @@ async fn advance(mut call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Ready(call.json(&epoch)))
 }
 
-async fn examine(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn examine(call: Call) -> Result<Outcome, Refused> {
     let migrator = migrator(&call).await?;
     let depth = quorate_json::from_value::<Depth>(call.parameters.first("depth").into());
     let depth = depth.map_err(|error| Refused::bad_request(format!("The parameter depth is invalid: {error}")))?;
@@ -40,12 +32,12 @@ async fn examine(call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Ready(call.json(&finding)))
 }
 
-async fn save(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn save(call: Call) -> Result<Outcome, Refused> {
     let archive = migrator(&call).await?.snapshot_of(address(&call, "server")?).await?;
     Ok(snapshot::send(&call, archive))
 }
 
-async fn restore(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn restore(call: Call) -> Result<Outcome, Refused> {
     let restore = migrator(&call).await?.restore(epoch(&call)?, call.peer);
     let refused = |error| match error {
         RestoreError::Refused(reason) => MigrationError::Conflict(reason).into(),
@@ -54,12 +46,12 @@ async fn restore(call: Call) -> Result<Outcome, Refused> {
     snapshot::receive(call, restore, refused).await
 }
 
-async fn hand_back(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn hand_back(call: Call) -> Result<Outcome, Refused> {
     let epoch = migrator(&call).await?.hand_back(epoch(&call)?, address(&call, "server")?).await?;
     Ok(Outcome::Ready(call.json(&epoch)))
 }
 
-async fn finish(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn finish(call: Call) -> Result<Outcome, Refused> {
     migrator(&call).await?.finish(epoch(&call)?).await?;
     Ok(Outcome::Ready(call.json(&true)))
 }
