@@ -23,18 +23,20 @@ const RELAY_FACTOR_MAX: i64 = 5;
 
 pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     let relay_factor = relay_factor(&call)?;
-    let reports = ask(&call, KeyRequest::List, relay_factor, is_local_only(&call, true)?).await?;
+    let pools = ask(&call, KeyRequest::List, relay_factor, is_local_only(&call, true)?).await?;
     let counts = |(key, members): (String, usize)| (key.into(), members);
-    let keyring = |(pool, report): (Pool, KeyReport)| api::Keyring {
-        wan: pool.is_wan,
-        datacenter: String::from(pool.datacenter).into(),
-        segment: "".into(),
-        messages: report.remarks.into_iter().map(|(name, text)| (name.to_string().into(), text.into())).collect(),
-        keys: report.keys.into_iter().map(counts).collect(),
-        primary_keys: report.primary_keys.into_iter().map(counts).collect(),
-        num_nodes: report.members,
+    let keyring = |PoolKeys { datacenter, is_wan, report }| {
+        report.ok().map(|report| api::Keyring {
+            wan: is_wan,
+            datacenter: datacenter.into(),
+            segment: "".into(),
+            messages: report.remarks.into_iter().map(|(name, text)| (name.to_string().into(), text.into())).collect(),
+            keys: report.keys.into_iter().map(counts).collect(),
+            primary_keys: report.primary_keys.into_iter().map(counts).collect(),
+            num_nodes: report.members,
+        })
     };
-    Ok(Outcome::Ready(call.json(&reports.into_iter().map(keyring).collect::<Vec<_>>())))
+    Ok(Outcome::Ready(call.json(&pools.into_iter().filter_map(keyring).collect::<Vec<_>>())))
 }
 
 async fn change(mut call: Call, request: fn(String) -> KeyRequest) -> Result<Outcome, Refused> {
@@ -75,43 +77,22 @@ fn is_local_only(call: &Call, is_list: bool) -> Result<bool, Refused> {
     }
 }
 
-/// A gossip pool, and the datacenter whose servers are asked about it.
-struct Pool {
-    datacenter: Box<str>,
-    is_wan: bool,
-}
-
 /// Asks the members of all pools: the WAN pool, then each datacenter's. Any failure is an error.
 async fn ask(
     call: &Call,
     request: KeyRequest,
     relay_factor: u8,
     is_local_only: bool,
-) -> Result<Vec<(Pool, KeyReport)>, Refused> {
-    let outcomes = match call.server.node.uses_consul_servers() {
-        true => ask_consul_server(call, request, relay_factor, is_local_only).await?,
-        false => ask_each_pool(call, request, relay_factor, is_local_only).await?,
+) -> Result<Vec<PoolKeys>, Refused> {
+    let pools = if call.server.node.uses_consul_servers() {
+        // One of Consul's servers asks all pools itself.
+        let request = calls::keys_by_pool(request, relay_factor);
+        ask_pool(call, if is_local_only { request } else { request.in_wan_pool() }).await?
+    } else {
+        ask_each_pool(call, request, relay_factor, is_local_only).await?
     };
-    let failures: Vec<String> = outcomes.iter().flat_map(|(pool, outcome)| failures(pool, outcome)).collect();
-    if !failures.is_empty() {
-        return Err(errors(&failures));
-    }
-    Ok(outcomes.into_iter().filter_map(|(pool, outcome)| Some((pool, outcome.ok()?))).collect())
-}
-
-type Outcomes = Vec<(Pool, Result<KeyReport, String>)>;
-
-/// One of Consul's servers asks all pools itself.
-async fn ask_consul_server(
-    call: &Call,
-    request: KeyRequest,
-    relay_factor: u8,
-    is_local_only: bool,
-) -> Result<Outcomes, Refused> {
-    let outcome = |PoolKeys { datacenter, is_wan, report }| (Pool { datacenter: datacenter.into(), is_wan }, report);
-    let request = calls::keys_by_pool(request, relay_factor);
-    let pools = ask_pool(call, if is_local_only { request } else { request.in_wan_pool() }).await?;
-    Ok(pools.into_iter().map(outcome).collect())
+    let failures: Vec<String> = pools.iter().flat_map(failures).collect();
+    if failures.is_empty() { Ok(pools) } else { Err(errors(&failures)) }
 }
 
 async fn ask_each_pool(
@@ -119,42 +100,44 @@ async fn ask_each_pool(
     request: KeyRequest,
     relay_factor: u8,
     is_local_only: bool,
-) -> Result<Outcomes, Refused> {
-    let own = |is_wan| Pool { datacenter: call.server.node.datacenter().into(), is_wan };
+) -> Result<Vec<PoolKeys>, Refused> {
+    let own = call.server.node.datacenter();
     let local = match ask_pool(call, calls::keys(request.clone(), relay_factor)).await {
         Ok(report) => Ok(report),
         Err(refused) if refused.status == hyper::StatusCode::FORBIDDEN => return Err(refused),
         Err(refused) => Err(refused.text.into_owned()),
     };
-    let mut outcomes = vec![(own(false), local)];
+    let mut pools = vec![PoolKeys { datacenter: own.to_owned(), is_wan: false, report: local }];
     if !is_local_only {
-        let others = call.datacenters().await?.into_iter().skip(1).map(|datacenter| Pool { datacenter, is_wan: false });
-        let asked: Vec<_> = others
-            .chain([own(true)])
-            .map(|pool| ask_through_server(call, pool, request.clone(), relay_factor))
-            .collect();
-        outcomes.extend(join_all(asked).await.into_iter().flatten());
-        outcomes.sort_by_key(|(pool, _)| !pool.is_wan);
+        let mut asked = Vec::new();
+        for datacenter in call.datacenters().await?.into_iter().skip(1) {
+            asked.push(ask_through_server(call, datacenter.into(), false, request.clone(), relay_factor));
+        }
+        asked.push(ask_through_server(call, own.to_owned(), true, request, relay_factor));
+        pools.extend(join_all(asked).await.into_iter().flatten());
+        pools.sort_by_key(|pool| !pool.is_wan);
     }
-    Ok(outcomes)
+    Ok(pools)
 }
 
 /// `None` if there is no such pool.
 async fn ask_through_server(
     call: &Call,
-    pool: Pool,
+    datacenter: String,
+    is_wan: bool,
     request: KeyRequest,
     relay_factor: u8,
-) -> Option<(Pool, Result<KeyReport, String>)> {
-    match call.ask_federation(&pool.datacenter, calls::keys_at_server(pool.is_wan, request, relay_factor)).await {
-        Err(Refusal::NoPath) if pool.is_wan => None,
-        outcome => Some((pool, outcome.map_err(|refusal| refusal.to_string()))),
+) -> Option<PoolKeys> {
+    let report = call.ask_federation(&datacenter, calls::keys_at_server(is_wan, request, relay_factor)).await;
+    match report {
+        Err(Refusal::NoPath) if is_wan => None,
+        report => Some(PoolKeys { datacenter, is_wan, report: report.map_err(|refusal| refusal.to_string()) }),
     }
 }
 
-fn failures(pool: &Pool, outcome: &Result<KeyReport, String>) -> Vec<String> {
+fn failures(pool: &PoolKeys) -> Vec<String> {
     let name = if pool.is_wan { "WAN".to_owned() } else { format!("{} (LAN)", pool.datacenter) };
-    match outcome {
+    match &pool.report {
         Err(error) => vec![format!("{name} error: {error}")],
         Ok(report) if report.failures.is_empty() => Vec::new(),
         Ok(KeyReport { failures, members, .. }) => {
