@@ -4,7 +4,7 @@ use crate::expression::{Comparison, Expression, Test};
 use crate::go_regex::{self, Pattern};
 use crate::go_text::{parse_bool, parse_int, quoted};
 use crate::predicate::{PlaceTest, Predicate, Step};
-use crate::schema::{Kind, Schema, SelectorStep};
+use crate::schema::{Field, Kind, Schema};
 
 /// The most patterns in one filter. Together with the limit on the size of each, this limits what one request can make
 /// the server compile. Consul has no such limit.
@@ -71,17 +71,20 @@ impl Compiler<'_> {
         let mut reached: Option<&'static Kind> = None;
         for (index, part) in selector.iter().enumerate() {
             let entered = match reached {
-                None => self.schema.enter(part),
-                Some(kind) => kind.enter(part),
+                None => enter_field(self.schema.fields, part, &mut path),
+                Some(Kind::Record(fields)) => enter_field(fields, part, &mut path),
+                Some(Kind::Records(fields)) => {
+                    path.push(Step::Each);
+                    enter_field(fields, part, &mut path)
+                }
+                Some(Kind::Map(values)) => {
+                    path.push(Step::Key(String::from_utf8(part.clone()).ok()));
+                    Some(*values)
+                }
+                Some(Kind::String | Kind::Int | Kind::Bool | Kind::Strings) => None,
             };
-            let entered =
-                entered.ok_or_else(|| format!("Selector {} is not valid", quoted_selector(&selector[..=index])))?;
-            match &entered {
-                SelectorStep::Field(field) => path.push(Step::Field(field.name)),
-                SelectorStep::FieldOfEach(field) => path.extend([Step::Each, Step::Field(field.name)]),
-                SelectorStep::Key(_) => path.push(Step::Key(String::from_utf8(part.clone()).ok())),
-            }
-            reached = Some(entered.kind());
+            let invalid = || format!("Selector {} is not valid", quoted_selector(&selector[..=index]));
+            reached = Some(entered.ok_or_else(invalid)?);
         }
         let kind = reached.ok_or_else(|| format!("Invalid selector: {}", quoted_selector(selector)))?;
         Ok((path, kind))
@@ -125,6 +128,13 @@ impl Compiler<'_> {
         self.weight_bytes += pattern.weight_bytes();
         Ok(pattern)
     }
+}
+
+/// Adds the field with this name to a path, and returns its kind; `None` if there is no such field.
+fn enter_field(fields: &'static [Field], name: &[u8], path: &mut Vec<Step>) -> Option<&'static Kind> {
+    let field = fields.iter().find(|field| field.name.as_bytes() == name)?;
+    path.push(Step::Field(field.name));
+    Some(&field.kind)
 }
 
 /// A selector as error texts show it: its parts joined by dots, however they were written.
