@@ -1,5 +1,6 @@
 //! Converts an [`Expression`] to a [`Predicate`] for a [`Schema`], or reports why it does not fit.
 
+use crate::error::FilterError;
 use crate::expression::{Comparison, Expression, Test};
 use crate::go_regex::{self, Pattern};
 use crate::go_text::{parse_bool, parse_int, quoted};
@@ -9,15 +10,6 @@ use crate::schema::{Field, Kind, Schema};
 /// The most patterns in one filter. Together with the limit on the size of each, this limits what one request can make
 /// the server compile. Consul has no such limit.
 pub(crate) const PATTERNS_MAX: usize = 32;
-
-/// Why an expression does not fit a schema.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct SchemaMismatch {
-    /// The position of the faulty comparison, in bytes.
-    pub(crate) offset: usize,
-    /// Consul's text for it.
-    pub(crate) reason: String,
-}
 
 /// The memory that all compiled patterns of one filter may take. Ordinary patterns take a few kB; Unicode classes with
 /// counts take the most.
@@ -30,7 +22,7 @@ pub(crate) struct Compiled {
 }
 
 /// Resolves the entire expression. The leftmost faulty comparison determines the error.
-pub(crate) fn compile(expression: &Expression, schema: &Schema) -> Result<Compiled, SchemaMismatch> {
+pub(crate) fn compile(expression: &Expression, schema: &Schema) -> Result<Compiled, FilterError> {
     let mut compiler = Compiler { schema, patterns: 0, compiled_bytes: 0, weight_bytes: 0 };
     let predicate = compiler.predicate(expression)?;
     Ok(Compiled { predicate, weight_bytes: compiler.weight_bytes })
@@ -45,8 +37,8 @@ struct Compiler<'a> {
 }
 
 impl Compiler<'_> {
-    fn predicate(&mut self, expression: &Expression) -> Result<Predicate, SchemaMismatch> {
-        let mut all = |terms: &[Expression]| -> Result<_, SchemaMismatch> {
+    fn predicate(&mut self, expression: &Expression) -> Result<Predicate, FilterError> {
+        let mut all = |terms: &[Expression]| -> Result<_, FilterError> {
             terms.iter().map(|term| self.predicate(term)).collect()
         };
         Ok(match expression {
@@ -54,7 +46,7 @@ impl Compiler<'_> {
             Expression::All(terms) => Predicate::All(all(terms)?),
             Expression::Not(operand) => Predicate::Not(Box::new(self.predicate(operand)?)),
             Expression::Comparison(comparison) => {
-                self.comparison(comparison).map_err(|reason| SchemaMismatch { offset: comparison.offset, reason })?
+                self.comparison(comparison).map_err(|reason| FilterError::schema_mismatch(comparison.offset, reason))?
             }
         })
     }

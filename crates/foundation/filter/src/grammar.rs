@@ -28,9 +28,10 @@ use winnow::prelude::*;
 use winnow::stream::{LocatingSlice, Location as _, Stateful};
 use winnow::token::{any, literal, one_of, take_till};
 
+use crate::error::FilterError;
 use crate::expression::{Comparison, Expression, Test};
 use crate::go_text::unquote;
-use crate::syntax_error::{Progress, RuleError, SyntaxError};
+use crate::syntax_error::{Progress, RuleError};
 
 /// How deeply parentheses and `not`s may be nested. People write fewer than ten levels, and Consul takes minutes for
 /// more. Each level takes a few stack frames, in the parser and wherever the tree is traversed.
@@ -40,7 +41,7 @@ type Input<'a> = Stateful<LocatingSlice<&'a str>, Progress>;
 type Parsed<T> = winnow::Result<T, EmptyError>;
 
 /// Parses an entire filter expression.
-pub(crate) fn parse(text: &str) -> Result<Expression, SyntaxError> {
+pub(crate) fn parse(text: &str) -> Result<Expression, FilterError> {
     let mut input = Input { input: LocatingSlice::new(text), state: Progress::default() };
     let parsed = filter(&mut input);
     match (parsed, input.state.rule_errors(text)) {

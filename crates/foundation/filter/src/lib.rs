@@ -20,6 +20,7 @@
 mod budget;
 mod compile;
 mod endpoints;
+mod error;
 mod expression;
 mod go_regex;
 pub mod go_text;
@@ -41,9 +42,11 @@ use std::sync::Arc;
 
 pub use budget::{Budget, OverBudget};
 pub use compile::COMPILED_BYTES_MAX;
+pub use error::FilterError;
 pub use select::{FieldValue, Records, Select};
 
 use predicate::Predicate;
+use syntax_error::invalid_encoding;
 
 /// The longest filter: as long as the target of a request may be.
 pub const TEXT_BYTES_MAX: usize = 64 * 1024;
@@ -73,12 +76,12 @@ impl Filter {
         let bytes = text.as_ref();
         if bytes.len() > TEXT_BYTES_MAX {
             let reason = format!("Filter of {} bytes exceeds the limit of {TEXT_BYTES_MAX} bytes", bytes.len());
-            return Err(FilterError { offset: TEXT_BYTES_MAX, reason, is_schema_mismatch: false });
+            return Err(FilterError::syntax(TEXT_BYTES_MAX, reason));
         }
         if bytes.is_empty() {
             return Ok(Self { predicate: Arc::new(Predicate::All(Vec::new())), weight_bytes: 0 });
         }
-        let text = std::str::from_utf8(bytes).map_err(|error| FilterError::encoding(bytes, error.valid_up_to()))?;
+        let text = std::str::from_utf8(bytes).map_err(|error| invalid_encoding(bytes, error.valid_up_to()))?;
         let expression = grammar::parse(text)?;
         let compiled = compile::compile(&expression, schema)?;
         Ok(Self { predicate: Arc::new(compiled.predicate), weight_bytes: text.len() + compiled.weight_bytes })
@@ -131,50 +134,5 @@ impl Pattern {
     /// Roughly how many bytes it takes while it finds groups. The time for that grows in proportion.
     pub fn weight_bytes_with_groups(&self) -> usize {
         self.0.weight_bytes() + self.0.compiled_bytes * self.0.regex.captures_len()
-    }
-}
-
-/// Why a text is not a valid filter for an endpoint. Consul answers with status 500 and the error's text as the body.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("Failed to create boolean expression evaluator: {reason}")]
-pub struct FilterError {
-    offset: usize,
-    reason: String,
-    is_schema_mismatch: bool,
-}
-
-impl FilterError {
-    /// The position of the error, in bytes. The texts of syntax errors contain it too.
-    pub fn offset(&self) -> usize {
-        self.offset
-    }
-
-    /// Whether the syntax is valid, but the filter does not fit the endpoint's results.
-    pub fn is_schema_mismatch(&self) -> bool {
-        self.is_schema_mismatch
-    }
-
-    /// The error without its introduction. This is Consul's text where it serves `health/service` from its cache
-    /// (`?cached`, and blocking queries).
-    pub fn reason(&self) -> &str {
-        &self.reason
-    }
-
-    fn encoding(text: &[u8], offset: usize) -> Self {
-        let valid = String::from_utf8_lossy(&text[..=offset]);
-        let reason = format!("{}: invalid encoding", syntax_error::position(&valid, offset));
-        Self { offset, reason, is_schema_mismatch: false }
-    }
-}
-
-impl From<syntax_error::SyntaxError> for FilterError {
-    fn from(error: syntax_error::SyntaxError) -> Self {
-        Self { offset: error.offset, reason: error.reason, is_schema_mismatch: false }
-    }
-}
-
-impl From<compile::SchemaMismatch> for FilterError {
-    fn from(mismatch: compile::SchemaMismatch) -> Self {
-        Self { offset: mismatch.offset, reason: mismatch.reason, is_schema_mismatch: true }
     }
 }

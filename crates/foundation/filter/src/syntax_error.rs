@@ -8,6 +8,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use crate::error::FilterError;
+
 /// What was found so far. It only grows: backtracking does not undo it.
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
@@ -66,7 +68,7 @@ impl Progress {
     }
 
     /// One error that lists those of the rules, if there are any.
-    pub(crate) fn rule_errors(&self, text: &str) -> Option<SyntaxError> {
+    pub(crate) fn rule_errors(&self, text: &str) -> Option<FilterError> {
         let first = self.errors.first()?;
         let mut reason = String::new();
         for error in &self.errors {
@@ -74,11 +76,11 @@ impl Progress {
             let at = position(text, error.offset);
             let _ = write!(reason, "{separator}{at}: rule \"{}\": {}", error.rule, error.text);
         }
-        Some(SyntaxError { offset: first.offset, reason })
+        Some(FilterError::syntax(first.offset, reason))
     }
 
     /// The expectations at the farthest position as an error.
-    pub(crate) fn expectation(&self, text: &str) -> SyntaxError {
+    pub(crate) fn expectation(&self, text: &str) -> FilterError {
         let mut expected: Vec<&str> = self.expected.iter().copied().collect();
         if self.end_expected {
             expected.push("EOF");
@@ -89,22 +91,19 @@ impl Progress {
             None => String::new(),
         };
         let at = position(text, self.farthest);
-        SyntaxError { offset: self.farthest, reason: format!("{at}: no match found, expected: {list}") }
+        FilterError::syntax(self.farthest, format!("{at}: no match found, expected: {list}"))
     }
 }
 
-/// Why a text is not a filter expression.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct SyntaxError {
-    /// The position of the first error, in bytes.
-    pub(crate) offset: usize,
-    /// The complete text in Consul's words, with one line per error.
-    pub(crate) reason: String,
+/// The error for a text that stops being UTF-8 at `offset`.
+pub(crate) fn invalid_encoding(text: &[u8], offset: usize) -> FilterError {
+    let valid = String::from_utf8_lossy(&text[..=offset]);
+    FilterError::syntax(offset, format!("{}: invalid encoding", position(&valid, offset)))
 }
 
 /// A position as error texts write it: `line:column (offset)`. Lines and columns count from 1, columns in characters,
 /// and the offset counts bytes from 0. A line break counts as column 0 of the line that it starts.
-pub(crate) fn position(text: &str, offset: usize) -> String {
+fn position(text: &str, offset: usize) -> String {
     let through = text[offset..].chars().next().map_or(offset, |c| offset + c.len_utf8());
     let seen = &text[..through];
     let line = 1 + seen.matches('\n').count();
