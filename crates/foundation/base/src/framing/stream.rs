@@ -206,17 +206,12 @@ impl StreamReader {
 
     /// The next part; `None` if it needs more bytes, or everything is read.
     pub fn next_part(&mut self) -> Result<Option<Part<'_>>, Unreadable> {
-        let taken = match self.phase {
-            Phase::Head => self.take_head()?,
-            Phase::Records => self.take_frame()?,
-            Phase::Done if self.rest().is_empty() => None,
-            Phase::Done => return Err(self.damaged(Damage::Trailing)),
-        };
-        Ok(taken.map(|taken| match taken {
-            Taken::Head { version, fields } => Part::Head { version, fields: &self.fed[fields] },
-            Taken::Record => Part::Record(self.record()),
-            Taken::End(checksum) => Part::End(checksum),
-        }))
+        match self.phase {
+            Phase::Head => self.take_head(),
+            Phase::Records => self.take_frame(),
+            Phase::Done if self.rest().is_empty() => Ok(None),
+            Phase::Done => Err(self.damaged(Damage::Trailing)),
+        }
     }
 
     /// The record taken last. Gone once more is fed.
@@ -244,13 +239,13 @@ impl StreamReader {
         self.framing = self.framing.after(checksum);
     }
 
-    fn take_head(&mut self) -> Result<Option<Taken>, Unreadable> {
+    fn take_head(&mut self) -> Result<Option<Part<'_>>, Unreadable> {
         match self.kind.file.read_head(self.rest()) {
             Ok(Head { version, fields, bytes, checksum }) => {
                 let fields = self.consumed + bytes - fields.len()..self.consumed + bytes;
                 self.pass(bytes, checksum);
                 self.phase = Phase::Records;
-                Ok(Some(Taken::Head { version, fields }))
+                Ok(Some(Part::Head { version, fields: &self.fed[fields] }))
             }
             Err(BadHead::Broken(Broken::Torn)) => Ok(None),
             Err(BadHead::Foreign) => Err(Unreadable::Foreign),
@@ -259,7 +254,7 @@ impl StreamReader {
         }
     }
 
-    fn take_frame(&mut self) -> Result<Option<Taken>, Unreadable> {
+    fn take_frame(&mut self) -> Result<Option<Part<'_>>, Unreadable> {
         let frame = match self.framing.read(self.rest()) {
             Ok(frame) => frame,
             Err(Broken::Torn) => return Ok(None),
@@ -267,27 +262,20 @@ impl StreamReader {
         };
         let bytes = frame.bytes;
         let checksum = frame.checksum;
-        let taken = match frame.payload.split_first() {
+        match frame.payload.split_first() {
             Some((&KIND_RECORD, record)) => {
                 self.record = self.consumed + bytes - record.len()..self.consumed + bytes;
-                Taken::Record
+                self.pass(bytes, checksum);
+                Ok(Some(Part::Record(self.record())))
             }
             Some((&KIND_END, [])) => {
                 self.phase = Phase::Done;
-                Taken::End(checksum)
+                self.pass(bytes, checksum);
+                Ok(Some(Part::End(checksum)))
             }
-            _ => return Err(self.damaged(Damage::Kind)),
-        };
-        self.pass(bytes, checksum);
-        Ok(Some(taken))
+            _ => Err(self.damaged(Damage::Kind)),
+        }
     }
-}
-
-/// A part, without its bytes.
-enum Taken {
-    Head { version: u32, fields: Range<usize> },
-    Record,
-    End(u32),
 }
 
 #[cfg(test)]
