@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use arc_swap::ArcSwap;
 use quorate_base::Host;
 use quorate_base::metrics::Registry;
 use quorate_base::panics::{OrAbort as _, Panicked, contain, contain_call};
@@ -27,7 +28,7 @@ use crate::remote::{ALL, Fetched, RemoteName, translate_instances};
 use crate::respond::{self, Asked, Outcome, Responder, Transport};
 use crate::source::{Executed, WithQueries};
 use crate::waits::Waits;
-use crate::zone::{CurrentZone, Zone};
+use crate::zone::Zone;
 
 /// The age from which an answer counts as stale in the metrics. The value is Consul's.
 const STALE: Duration = Duration::from_secs(5);
@@ -43,7 +44,8 @@ const ROUNDS_MAX: usize = 8;
 pub(crate) struct Service(Arc<Inner>);
 
 struct Inner {
-    zone: CurrentZone,
+    /// The current zone. Queries read it without a lock, and each is answered from one zone throughout.
+    zone: ArcSwap<Zone>,
     node: Handle,
     host: Host,
     metrics: Metrics,
@@ -92,7 +94,7 @@ impl Service {
     pub(crate) fn new(zone: Zone, node: Handle, host: Host, registry: &Registry, sockets_max: usize) -> Self {
         let metrics = Metrics::new(registry, &zone.settings.node_name);
         Self(Arc::new(Inner {
-            zone: CurrentZone::new(zone),
+            zone: ArcSwap::from_pointee(zone),
             node,
             host,
             metrics,
@@ -105,7 +107,7 @@ impl Service {
 
     /// Answers all further questions from a different zone.
     pub(crate) fn set_zone(&self, zone: Zone) {
-        self.0.zone.set(zone);
+        self.0.zone.store(Arc::new(zone));
     }
 
     pub(crate) fn host(&self) -> &Host {
@@ -127,7 +129,7 @@ impl Service {
 
     /// What a thread needs to answer packets.
     pub(crate) fn worker(&self) -> Worker {
-        let responder = Responder::new(self.0.zone.get(), Shuffle::new(self.0.host.random.number()));
+        let responder = Responder::new(Zone::clone(&self.0.zone.load()), Shuffle::new(self.0.host.random.number()));
         Worker { service: self.clone(), responder, nothing: Foreign::default() }
     }
 }
@@ -188,9 +190,9 @@ impl Worker {
 
     /// Switches to the current zone.
     fn follow_zone(&mut self) {
-        let current = &self.service.0.zone;
+        let current = self.service.0.zone.load();
         if !current.is(self.responder.zone()) {
-            self.responder.set_zone(current.get());
+            self.responder.set_zone(Zone::clone(&current));
         }
     }
 

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use arc_swap::ArcSwap;
-
 use crate::settings::Settings;
 use crate::wire_name::wire_of_text;
 
@@ -61,36 +59,10 @@ impl Zone {
             settings,
         })))
     }
-}
 
-impl Zone {
     /// Whether both are the same zone, not just equal ones.
     pub(crate) fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
-    }
-}
-
-/// The current zone. Questions read it without a lock, and each is answered from one zone throughout.
-#[derive(Debug)]
-pub(crate) struct CurrentZone(ArcSwap<Compiled>);
-
-impl CurrentZone {
-    pub(crate) fn new(zone: Zone) -> Self {
-        Self(ArcSwap::new(zone.0))
-    }
-
-    pub(crate) fn get(&self) -> Zone {
-        Zone(self.0.load_full())
-    }
-
-    /// Answers all further questions from this zone.
-    pub(crate) fn set(&self, zone: Zone) {
-        self.0.store(zone.0);
-    }
-
-    /// Whether this is the current zone; cheaper than [`Self::get`].
-    pub(crate) fn is(&self, zone: &Zone) -> bool {
-        Arc::ptr_eq(&self.0.load(), &zone.0)
     }
 }
 
