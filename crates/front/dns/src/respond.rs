@@ -184,19 +184,14 @@ pub(crate) fn respond_failure(zone: &Zone, packet: &[u8], transport: Transport, 
     frame.write(&Answer::code(Rcode::SERVFAIL), out);
 }
 
-/// The largest answer that the sender of a packet accepts.
-pub(crate) fn answer_bytes_max(zone: &Zone, packet: &[u8], transport: Transport) -> usize {
-    let Ok(query) = Query::read(packet) else { return 0 };
+/// Replaces an answer by a truncated one without records, if it is larger than the sender of the packet accepts.
+pub(crate) fn cut_to_fit(zone: &Zone, packet: &[u8], transport: Transport, answer: &mut Vec<u8>) {
+    let Ok(query) = Query::read(packet) else { return answer.clear() };
     let is_udp = transport == Transport::Udp;
-    Frame { zone, domain: &zone.domain, query: &query, serial: 0, is_udp }.bytes_max()
-}
-
-/// Writes a truncated answer without records.
-pub(crate) fn respond_cut(zone: &Zone, packet: &[u8], out: &mut Vec<u8>) {
-    out.clear();
-    let Ok(query) = Query::read(packet) else { return };
-    let frame = Frame { zone, domain: &zone.domain, query: &query, serial: 0, is_udp: true };
-    frame.write_cut(out);
+    let frame = Frame { zone, domain: &zone.domain, query: &query, serial: 0, is_udp };
+    if answer.len() > frame.bytes_max() {
+        frame.write_cut(answer);
+    }
 }
 
 /// The types to ask recursors for, where the answer to this packet leads outside the zone.

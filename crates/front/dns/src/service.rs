@@ -320,22 +320,17 @@ impl Service {
     }
 
     async fn forward(&self, zone: &Zone, packet: &[u8], transport: Transport) -> Vec<u8> {
-        let mut out = Vec::new();
         let recursor_transport = match transport {
             Transport::Udp => RecursorTransport::Datagram,
             Transport::Tcp => RecursorTransport::Connection,
         };
-        match self.recursors(zone).ask(packet, recursor_transport).await {
-            Some(answer) if answer.len() <= respond::answer_bytes_max(zone, packet, transport) => answer,
-            Some(_) => {
-                respond::respond_cut(zone, packet, &mut out);
-                out
-            }
-            None => {
-                respond::respond_failure(zone, packet, transport, &mut out);
-                out
-            }
-        }
+        let Some(mut answer) = self.recursors(zone).ask(packet, recursor_transport).await else {
+            let mut out = Vec::new();
+            respond::respond_failure(zone, packet, transport, &mut out);
+            return out;
+        };
+        respond::cut_to_fit(zone, packet, transport, &mut answer);
+        answer
     }
 
     /// Asks recursors about the names that an answer leads to.
