@@ -92,11 +92,7 @@ impl Catalog {
 
     /// The services of a node, by id.
     pub(crate) fn services_on(&self, node: &str) -> impl Iterator<Item = &Arc<Service>> + use<'_> {
-        let node = fold(node).into_owned();
-        self.services
-            .starting_at(&Lookup([&node, ""]))
-            .take_while(move |(key, _)| key.name(0) == node)
-            .map(|(_, service)| service)
+        self.services.under(node).map(|(_, service)| service)
     }
 
     /// All services, by node and id.
@@ -137,15 +133,11 @@ impl Catalog {
     }
 
     fn instance_keys(&self, reach: Reach, name: &str) -> impl Iterator<Item = &Names<3>> + use<'_> {
-        let name = fold(name).into_owned();
         let instances = match reach {
             Reach::Direct => &self.instances,
             Reach::Mesh => &self.mesh_instances,
         };
-        instances
-            .starting_at(&Lookup([&name, "", ""]))
-            .take_while(move |(key, ())| key.name(0) == name)
-            .map(|(key, ())| key)
+        instances.under(name).map(|(key, ())| key)
     }
 
     /// The names of services, each followed by its tags; sorted.
@@ -160,11 +152,7 @@ impl Catalog {
 
     /// The checks of a node and of its services, by id.
     pub(crate) fn checks_on(&self, node: &str) -> impl Iterator<Item = &Arc<Check>> + use<'_> {
-        let node = fold(node).into_owned();
-        self.checks
-            .starting_at(&Lookup([&node, ""]))
-            .take_while(move |(key, _)| key.name(0) == node)
-            .map(|(_, check)| check)
+        self.checks.under(node).map(|(_, check)| check)
     }
 
     /// The checks of an instance, or of the node itself if `service` is empty; by id.
@@ -179,11 +167,8 @@ impl Catalog {
 
     /// The checks of all instances of a service, by node and id.
     pub(crate) fn checks_of_service(&self, name: &str) -> impl Iterator<Item = &Arc<Check>> + use<'_> {
-        let name = fold(name).into_owned();
-        self.checks_by_service
-            .starting_at(&Lookup([&name, "", ""]))
-            .take_while(move |(key, ())| key.name(0) == name)
-            .filter_map(|(key, ())| self.checks.get(&Lookup([key.name(1), key.name(2)])))
+        let keys = self.checks_by_service.under(name);
+        keys.filter_map(|(key, ())| self.checks.get(&Lookup([key.name(1), key.name(2)])))
     }
 
     /// All checks, by node and id.

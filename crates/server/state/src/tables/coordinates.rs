@@ -22,11 +22,7 @@ impl Coordinates {
 
     /// The coordinates of a node, by segment.
     pub(crate) fn of(&self, node: &str) -> impl Iterator<Item = &Arc<NodeCoordinate>> + use<'_> {
-        let node = fold(node).into_owned();
-        self.0
-            .starting_at(&Lookup([&node, ""]))
-            .take_while(move |(key, _)| key.name(0) == node)
-            .map(|(_, coordinate)| coordinate)
+        self.0.under(node).map(|(_, coordinate)| coordinate)
     }
 
     /// Adds a coordinate, replacing any of the same node and segment.

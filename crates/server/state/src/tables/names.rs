@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use equivalent::{Comparable, Equivalent};
 
+use crate::tables::Table;
+
 /// A folded name, shared by the tables that contain it.
 pub(crate) type Name = Arc<str>;
 
@@ -66,6 +68,17 @@ impl<const N: usize> PartialOrd for Names<N> {
 impl<const N: usize> std::fmt::Debug for Names<N> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_list().entries(self.names()).finish()
+    }
+}
+
+impl<const N: usize, V: Clone> Table<Names<N>, V> {
+    /// The entries whose first name is this one, regardless of case.
+    pub(crate) fn under(&self, first: &str) -> impl Iterator<Item = (&Names<N>, &V)> + use<'_, N, V> {
+        let first = fold(first).into_owned();
+        let mut start = [""; N];
+        start[0] = first.as_str();
+        let entries = self.starting_at(&Lookup(start));
+        entries.take_while(move |(key, _)| key.name(0) == first)
     }
 }
 
