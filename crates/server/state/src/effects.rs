@@ -117,7 +117,7 @@ impl State {
             changes.topics.extend(keys.into_iter().map(Topic::Key).chain(touched));
         }
         for (change, node) in nodes {
-            if change == NodeChange::Checks && self.catalog.node(&node).is_some() {
+            if change == NodeChange::Checks && self.node(&node).is_some() {
                 self.marks.set_own_checks(&node, index);
             }
             if is_listed {
@@ -131,7 +131,7 @@ impl State {
         if changes.reported.contains(&(change, node.clone())) {
             return;
         }
-        for service in self.catalog.services_on(&node) {
+        for service in self.services_on(&node) {
             if change == NodeChange::Itself {
                 changes.topics.insert(Topic::service(&service.name));
             }

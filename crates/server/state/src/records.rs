@@ -21,7 +21,7 @@ impl State {
         let Self {
             header,
             keys,
-            catalog,
+            catalog: _,
             sessions,
             coordinates,
             autopilot,
@@ -37,9 +37,9 @@ impl State {
             staging: _,
         } = self;
         std::iter::once(Record::Header(*header))
-            .chain(catalog.nodes().cloned().map(Record::Node))
-            .chain(catalog.services().cloned().map(Record::Service))
-            .chain(catalog.checks().cloned().map(Record::Check))
+            .chain(self.nodes().cloned().map(Record::Node))
+            .chain(self.services().cloned().map(Record::Service))
+            .chain(self.checks().cloned().map(Record::Check))
             .chain(sessions.iter().cloned().map(Record::Session))
             .chain(coordinates.iter().cloned().map(Record::Coordinate))
             .chain(autopilot.iter().cloned().map(Record::Autopilot))
@@ -75,7 +75,7 @@ impl State {
     fn newer_health(&self) -> BTreeMap<Topic, Index> {
         let mut newer = BTreeMap::new();
         for (node, index) in self.marks.nodes() {
-            for service in self.catalog.services_on(node) {
+            for service in self.services_on(node) {
                 let in_mesh = self.catalog.mesh_name(service).cloned().map(Topic::MeshHealth);
                 for topic in in_mesh.into_iter().chain([Topic::health(&service.name)]) {
                     if self.can_mark(&topic) && self.marks.get(&topic).unwrap_or(0) < index {
@@ -121,10 +121,10 @@ impl StateBuilder {
 
     /// Adds a record.
     pub fn push(&mut self, record: Record) {
-        let State { header, keys, catalog, sessions, coordinates, autopilot, queries, acl, .. } = &mut self.state;
-        header.index = header.index.max(carried_index(&record));
+        let state = &mut self.state;
+        state.header.index = state.header.index.max(carried_index(&record));
         match record {
-            Record::Header(saved) => *header = Header { index: header.index, ..saved },
+            Record::Header(saved) => state.header = Header { index: state.header.index, ..saved },
             Record::Key(key, entry) => self.push_key(key, entry),
             Record::Tombstone(key, index) => {
                 self.flush();
@@ -132,15 +132,15 @@ impl StateBuilder {
                     self.state.keys.put_tombstone(key, index);
                 }
             }
-            Record::Node(node) => catalog.put_node(node),
+            Record::Node(node) => state.catalog.put_node(node),
             Record::Service(service) => {
-                if catalog.node(&service.node).is_some() {
-                    catalog.put_service(service);
+                if state.node(&service.node).is_some() {
+                    state.catalog.put_service(service);
                 }
             }
             Record::Check(mut check) => {
-                let service = catalog.service(&check.node, &check.service_id);
-                if catalog.node(&check.node).is_none() || (service.is_none() && !check.service_id.is_empty()) {
+                let service = state.service_on(&check.node, &check.service_id);
+                if state.node(&check.node).is_none() || (service.is_none() && !check.service_id.is_empty()) {
                     return;
                 }
                 // All checks of a service share one copy of its tags, as they did when they were registered.
@@ -149,33 +149,33 @@ impl StateBuilder {
                 {
                     check.service_tags = service.tags.clone();
                 }
-                catalog.put_check(check);
+                state.catalog.put_check(check);
             }
             Record::Session(session) => {
-                if catalog.node(&session.node).is_some() {
-                    sessions.remove(session.id);
-                    sessions.put(session);
+                if state.node(&session.node).is_some() {
+                    state.sessions.remove(session.id);
+                    state.sessions.put(session);
                 }
             }
             Record::Coordinate(coordinate) => {
-                if catalog.node(&coordinate.node).is_some() && coordinate.coordinate.is_valid() {
-                    coordinates.put(coordinate);
+                if state.node(&coordinate.node).is_some() && coordinate.coordinate.is_valid() {
+                    state.coordinates.put(coordinate);
                 }
             }
-            Record::Autopilot(saved) => *autopilot = Some(saved),
-            Record::Query(query) if queries.is_name_taken(&query) => {}
-            Record::Query(query) => queries.put(query),
-            Record::Acl(entry) if acl.is_taken(&entry) => {}
-            Record::Acl(entry) => Arc::make_mut(acl).put(entry),
-            Record::AclBootstrap(index) => Arc::make_mut(acl).bootstrapped = Some(index),
-            Record::Config(entry) => self.state.config.put(entry),
-            Record::ServiceCa(saved) => self.state.service_ca = Some(saved),
-            Record::Migration(saved) => self.state.migration = Some(saved),
-            Record::Ca(saved) => self.state.ca = Some(saved),
-            Record::Document(key, content) => drop(self.state.documents.contents.insert(key, content)),
-            Record::DocumentsChanged(index) => self.state.documents.changed = Some(index),
-            Record::Federation(record) => Arc::make_mut(&mut self.state.federated).push(*record),
-            Record::LockDelay(key, until_ms) => keys.delay(key, until_ms),
+            Record::Autopilot(saved) => state.autopilot = Some(saved),
+            Record::Query(query) if state.queries.is_name_taken(&query) => {}
+            Record::Query(query) => state.queries.put(query),
+            Record::Acl(entry) if state.acl.is_taken(&entry) => {}
+            Record::Acl(entry) => Arc::make_mut(&mut state.acl).put(entry),
+            Record::AclBootstrap(index) => Arc::make_mut(&mut state.acl).bootstrapped = Some(index),
+            Record::Config(entry) => state.config.put(entry),
+            Record::ServiceCa(saved) => state.service_ca = Some(saved),
+            Record::Migration(saved) => state.migration = Some(saved),
+            Record::Ca(saved) => state.ca = Some(saved),
+            Record::Document(key, content) => drop(state.documents.contents.insert(key, content)),
+            Record::DocumentsChanged(index) => state.documents.changed = Some(index),
+            Record::Federation(record) => Arc::make_mut(&mut state.federated).push(*record),
+            Record::LockDelay(key, until_ms) => state.keys.delay(key, until_ms),
             Record::Mark(topic, index) => self.marks.push((topic, index)),
             Record::Staging(id, steps) => {
                 let staging = Staging { id, steps, state: State::new() };

@@ -15,11 +15,11 @@ impl State {
         if check.node.is_empty() || check.id.is_empty() {
             return Err("failed health check lookup: index error: object is missing a value for this index".to_owned());
         }
-        if self.catalog.node(&check.node).is_none() {
+        if self.node(&check.node).is_none() {
             return Err("Missing node registration".to_owned());
         }
         if !check.service_id.is_empty() {
-            let service = self.catalog.service(&check.node, &check.service_id);
+            let service = self.service_on(&check.node, &check.service_id);
             let service = service.ok_or_else(|| "Missing service registration".to_owned())?;
             check.service_name.clone_from(&service.name);
             check.service_tags.clone_from(&service.tags);
@@ -28,7 +28,7 @@ impl State {
             self.end_sessions_depending_on(&check.node, &check.id, effects);
         }
         check.stamp = Stamp { created: effects.index, modified: effects.index };
-        if let Some(old) = self.catalog.check(&check.node, &check.id) {
+        if let Some(old) = self.check(&check.node, &check.id) {
             if same(&check, old) {
                 return Ok(());
             }
@@ -52,7 +52,7 @@ impl State {
 
     /// Removes a check if it exists. The sessions that depend on it end.
     pub(super) fn remove_check(&mut self, node: &str, id: &str, effects: &mut Effects) {
-        let Some(check) = self.catalog.check(node, id).cloned() else { return };
+        let Some(check) = self.check(node, id).cloned() else { return };
         self.touch_check(&check, effects);
         self.catalog.remove_check(node, id);
         self.end_sessions_depending_on(node, id, effects);
@@ -68,7 +68,7 @@ impl State {
         }
         if check.service_id.is_empty() {
             effects.touch_services_on(&check.node, NodeChange::Checks);
-        } else if let Some(service) = self.catalog.service(&check.node, &check.service_id) {
+        } else if let Some(service) = self.service_on(&check.node, &check.service_id) {
             // The service may have been renamed since the check was registered.
             effects.touch(Topic::health(&service.name));
             if let Some(name) = self.catalog.mesh_name(service) {

@@ -15,7 +15,7 @@ impl State {
             return Err(format!("{count} coordinates in one command exceed the limit of {COORDINATES_MAX}"));
         }
         for update in updates {
-            if self.catalog.node(&update.node).is_none() || !update.coordinate.is_valid() {
+            if self.node(&update.node).is_none() || !update.coordinate.is_valid() {
                 continue;
             }
             let old = self.coordinates.get(&update.node, &update.segment);

@@ -122,9 +122,7 @@ impl State {
     pub(crate) fn exists(&self, topic: &Topic) -> bool {
         match topic {
             Topic::Key(key) => self.keys.get(key).is_some(),
-            Topic::Node(name) | Topic::NodeChecks(name) | Topic::NodeSessions(name) => {
-                self.catalog.node(name).is_some()
-            }
+            Topic::Node(name) | Topic::NodeChecks(name) | Topic::NodeSessions(name) => self.node(name).is_some(),
             Topic::Service(name) | Topic::Health(name) => {
                 self.catalog.nodes_of_service(Reach::Direct, name).next().is_some()
             }

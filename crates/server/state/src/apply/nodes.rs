@@ -28,7 +28,7 @@ impl State {
         if self.header.format >= FORMAT_OF_BOUNDS {
             validate_size(&node)?;
         }
-        let known = if node.id.is_empty() { None } else { self.catalog.node_by_id(&node.id).cloned() };
+        let known = if node.id.is_empty() { None } else { self.node_by_id(&node.id).cloned() };
         if let Some(known) = &known {
             if fold(&known.name) != fold(&node.name) {
                 self.may_take_name(&node, NodeWithoutId::Keep).map_err(|reason| {
@@ -40,7 +40,7 @@ impl State {
             self.may_take_name(&node, NodeWithoutId::Upgrade)
                 .map_err(|reason| format!("Error while renaming Node ID: {}: {reason}", quote(&node.id)))?;
         }
-        let old = known.or_else(|| self.catalog.node(&node.name).cloned());
+        let old = known.or_else(|| self.node(&node.name).cloned());
         node.stamp = Stamp { created: effects.index, modified: effects.index };
         if let Some(old) = old {
             if same(&node, &old) {
@@ -49,7 +49,7 @@ impl State {
             node.stamp.created = old.stamp.created;
         }
         touch_node(&node.name, effects);
-        if self.catalog.node(&node.name).is_none() {
+        if self.node(&node.name).is_none() {
             touch_all_asked_about(&node.name, effects);
         }
         self.catalog.put_node(Arc::new(node));
@@ -58,8 +58,8 @@ impl State {
 
     /// Refuses a name that belongs to a healthy node with a different id.
     fn may_take_name(&self, node: &Node, without_id: NodeWithoutId) -> Outcome {
-        let Some(other) = self.catalog.node(&node.name).filter(|other| other.id != node.id) else { return Ok(()) };
-        let check = self.catalog.check(&other.name, MEMBERSHIP_CHECK);
+        let Some(other) = self.node(&node.name).filter(|other| other.id != node.id) else { return Ok(()) };
+        let check = self.check(&other.name, MEMBERSHIP_CHECK);
         let healthy = check.is_some_and(|check| check.status != CheckStatus::Critical);
         if !healthy || (other.id.is_empty() && without_id == NodeWithoutId::Upgrade) {
             return Ok(());
@@ -72,14 +72,14 @@ impl State {
 
     /// Removes a node if it exists, with its services, checks, sessions and coordinates.
     pub(super) fn remove_node(&mut self, name: &str, effects: &mut Effects) {
-        let Some(node) = self.catalog.node(name).cloned() else { return };
+        let Some(node) = self.node(name).cloned() else { return };
         touch_node(&node.name, effects);
         touch_all_asked_about(&node.name, effects);
-        let services: Vec<Arc<Service>> = self.catalog.services_on(name).cloned().collect();
+        let services: Vec<Arc<Service>> = self.services_on(name).cloned().collect();
         for service in services {
             self.remove_service(name, &service.id, effects);
         }
-        let checks: Vec<_> = self.catalog.checks_on(name).cloned().collect();
+        let checks: Vec<_> = self.checks_on(name).cloned().collect();
         for check in checks {
             self.remove_check(name, &check.id, effects);
         }

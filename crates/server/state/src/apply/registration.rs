@@ -13,7 +13,7 @@ impl State {
         self.atomically(effects, |state, effects| {
             let Registration { node, skip_node_update, service, checks } = registration;
             let name = node.name.clone();
-            if !skip_node_update || state.catalog.node(&name).is_none() {
+            if !skip_node_update || state.node(&name).is_none() {
                 state.put_node(node, effects).map_err(|reason| format!("failed inserting node: {reason}"))?;
             }
             if let Some(service) = service {
@@ -60,7 +60,7 @@ impl State {
     }
 
     fn has_service_exactly(&self, node: &str, id: &str) -> bool {
-        self.catalog.service(node, id).is_some_and(|service| service.id == id)
+        self.service_on(node, id).is_some_and(|service| service.id == id)
     }
 
     /// Removes a service, a check or a node. It is no error if it doesn't exist.

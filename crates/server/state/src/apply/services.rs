@@ -38,12 +38,12 @@ impl State {
         if self.header.format >= FORMAT_OF_BOUNDS {
             validate_tags(&service.id, &service.tags)?;
         }
-        if self.catalog.node(&service.node).is_none() {
+        if self.node(&service.node).is_none() {
             return Err("Missing node registration".to_owned());
         }
         service.weights = usable(service.weights);
         service.stamp = Stamp { created: effects.index, modified: effects.index };
-        if let Some(old) = self.catalog.service(&service.node, &service.id) {
+        if let Some(old) = self.service_on(&service.node, &service.id) {
             if same(&service, old) {
                 return Ok(());
             }
@@ -60,8 +60,8 @@ impl State {
 
     /// Removes a service if it exists, with its checks.
     pub(super) fn remove_service(&mut self, node: &str, id: &str, effects: &mut Effects) {
-        let Some(service) = self.catalog.service(node, id).cloned() else { return };
-        let checks: Vec<_> = self.catalog.checks_of(node, id).cloned().collect();
+        let Some(service) = self.service_on(node, id).cloned() else { return };
+        let checks: Vec<_> = self.checks_of_instance(node, id).cloned().collect();
         for check in checks {
             self.remove_check(node, &check.id, effects);
         }

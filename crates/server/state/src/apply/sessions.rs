@@ -40,11 +40,11 @@ impl State {
     pub(crate) fn checks_following<'a>(&'a self, session: &'a Session) -> impl Iterator<Item = &'a Arc<Check>> {
         let ids = self.catalog.session_checks.ids(&session.node, &session.name);
         ids.take_while(|_| self.header.format >= FORMAT_OF_SESSION_CHECKS)
-            .filter_map(|id| self.catalog.check(&session.node, id))
+            .filter_map(|id| self.check(&session.node, id))
     }
 
     fn can_live(&self, session: &Session) -> Result<(), String> {
-        if self.catalog.node(&session.node).is_none() {
+        if self.node(&session.node).is_none() {
             return Err("Missing node registration".to_owned());
         }
         let following: BTreeSet<_> = self.checks_following(session).map(|check| &check.id).collect();
@@ -52,7 +52,7 @@ impl State {
             if id.is_empty() {
                 return Err("failed check lookup: index error: object is missing a value for this index".to_owned());
             }
-            match self.catalog.check(&session.node, id) {
+            match self.check(&session.node, id) {
                 None => return Err(format!("Missing check '{id}' registration")),
                 Some(check) if check.status == CheckStatus::Critical && !following.contains(&check.id) => {
                     return Err(format!("Check '{id}' is in {} state", check.status.as_str()));

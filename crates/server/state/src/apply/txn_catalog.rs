@@ -10,7 +10,7 @@ use crate::{CatalogVerb, Check, Index, Node, Service, Stamp, State, TxnResult};
 impl State {
     pub(super) fn txn_node(&mut self, verb: CatalogVerb, node: Node, effects: &mut Effects) -> Outcome<Vec<TxnResult>> {
         let stale = |verb: &str| Err(format!("failed to {verb} node {}, index is stale", quote(&node.name)));
-        let old = self.catalog.node(&node.name).map(|old| old.stamp);
+        let old = self.node(&node.name).map(|old| old.stamp);
         match verb {
             CatalogVerb::Get => return self.txn_node_get(&node),
             CatalogVerb::Cas(index) if !may_write(old, index) => return stale("set"),
@@ -35,7 +35,7 @@ impl State {
     /// The node that an operation names: by its id if there is one, otherwise by its name.
     fn named(&self, node: &Node) -> Option<&Arc<Node>> {
         if node.id.is_empty() {
-            return self.catalog.node(&node.name);
+            return self.node(&node.name);
         }
         self.catalog.nodes_by_id_prefix(&node.id).next()
     }
@@ -51,7 +51,7 @@ impl State {
         let stale = |verb: &str| {
             Err(format!("failed to {verb} service {} on node {}, index is stale", quote(&id), quote(&node)))
         };
-        let old = self.catalog.service(&node, &id).map(|old| old.stamp);
+        let old = self.service_on(&node, &id).map(|old| old.stamp);
         match verb {
             CatalogVerb::Get => return self.txn_service_get(&service),
             CatalogVerb::Cas(index) if !may_write(old, index) => return stale("set"),
@@ -63,12 +63,12 @@ impl State {
             CatalogVerb::Set | CatalogVerb::Cas(_) => {}
         }
         self.put_service(service, effects)?;
-        let now = self.catalog.service(&node, &id);
+        let now = self.service_on(&node, &id);
         Ok(now.map(|service| TxnResult::Service(service.clone())).into_iter().collect())
     }
 
     pub(super) fn txn_service_get(&self, service: &Service) -> Outcome<Vec<TxnResult>> {
-        match self.catalog.service(&service.node, &service.id) {
+        match self.service_on(&service.node, &service.id) {
             Some(found) => Ok(vec![TxnResult::Service(found.clone())]),
             None => Err(format!("service {} on node {} doesn't exist", quote(&service.id), quote(&service.node))),
         }
@@ -84,7 +84,7 @@ impl State {
         let id = check.id.clone();
         let stale =
             |verb: &str| Err(format!("failed to {verb} check {} on node {}, index is stale", quote(&id), quote(&node)));
-        let old = self.catalog.check(&node, &id).map(|old| old.stamp);
+        let old = self.check(&node, &id).map(|old| old.stamp);
         match verb {
             CatalogVerb::Get => return self.txn_check_get(&check),
             CatalogVerb::Cas(index) if !may_write(old, index) => return stale("set"),
@@ -96,12 +96,12 @@ impl State {
             CatalogVerb::Set | CatalogVerb::Cas(_) => {}
         }
         self.put_check(check, effects)?;
-        let now = self.catalog.check(&node, &id);
+        let now = self.check(&node, &id);
         Ok(now.map(|check| TxnResult::Check(check.clone())).into_iter().collect())
     }
 
     pub(super) fn txn_check_get(&self, check: &Check) -> Outcome<Vec<TxnResult>> {
-        match self.catalog.check(&check.node, &check.id) {
+        match self.check(&check.node, &check.id) {
             Some(found) => Ok(vec![TxnResult::Check(found.clone())]),
             None => Err(format!("check {} on node {} doesn't exist", quote(&check.id), quote(&check.node))),
         }

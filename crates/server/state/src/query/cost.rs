@@ -52,18 +52,18 @@ impl State {
             Operation::Register(registration) => {
                 let name = &registration.node.name;
                 // A node whose id is known under a different name is renamed, which removes everything on it.
-                let renamed = self.catalog.node_by_id(&registration.node.id);
+                let renamed = self.node_by_id(&registration.node.id);
                 let renamed = renamed.filter(|known| fold(&known.name) != fold(name));
                 let parts = 1 + usize::from(registration.service.is_some()) + registration.checks.len();
                 let tags = registration.service.as_ref().map_or(0, |service| service.tags.len());
                 takes(CATALOG_ENTRIES.saturating_mul(parts).saturating_add(tags), left)
                     || renamed.is_some_and(|known| self.node_exceeds(&known.name, left))
-                    || exceeds(self.catalog.services_on(name), left)
+                    || exceeds(self.services_on(name), left)
                     || registration.checks.iter().any(|check| self.check_exceeds(name, &check.id, left))
             }
             Operation::Deregister(Deregistration { node, service_id, check_id }) => {
                 if !service_id.is_empty() {
-                    let mut checks = self.catalog.checks_of(node, service_id);
+                    let mut checks = self.checks_of_instance(node, service_id);
                     checks.any(|check| self.check_exceeds(node, &check.id, left))
                 } else if !check_id.is_empty() {
                     self.check_exceeds(node, check_id, left)
@@ -106,7 +106,7 @@ impl State {
             TxnOperation::Node(_, node) => takes(CATALOG_ENTRIES, left) || self.node_exceeds(&node.name, left),
             TxnOperation::Service(_, service) => {
                 takes(CATALOG_ENTRIES + service.tags.len(), left)
-                    || exceeds(self.catalog.checks_of(&service.node, &service.id), left)
+                    || exceeds(self.checks_of_instance(&service.node, &service.id), left)
             }
             TxnOperation::Check(_, check) => {
                 takes(CATALOG_ENTRIES, left) || self.check_exceeds(&check.node, &check.id, left)
@@ -124,15 +124,15 @@ impl State {
 
     /// A node with everything on it, including the locks of its sessions.
     fn node_exceeds(&self, name: &str, left: &mut usize) -> bool {
-        exceeds(self.catalog.services_on(name), left)
-            || exceeds(self.catalog.checks_on(name), left)
+        exceeds(self.services_on(name), left)
+            || exceeds(self.checks_on(name), left)
             || exceeds(self.coordinates.of(name), left)
             || self.sessions.on(name).any(|session| self.session_exceeds(session.id, left))
     }
 
     /// A check affects every service on its node, and sessions may depend on it.
     fn check_exceeds(&self, node: &str, id: &str, left: &mut usize) -> bool {
-        exceeds(self.catalog.services_on(node), left)
+        exceeds(self.services_on(node), left)
             || self.sessions.depending_on(node, id).any(|session| self.session_exceeds(session.id, left))
     }
 

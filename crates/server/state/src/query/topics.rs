@@ -65,7 +65,7 @@ impl State {
 
     /// The last change to the nodes that run a service's instances.
     fn last_change_of_nodes(&self, reach: Reach, service: &str) -> Index {
-        let nodes = self.catalog.nodes_of_service(reach, service).filter_map(|node| self.catalog.node(node));
+        let nodes = self.catalog.nodes_of_service(reach, service).filter_map(|node| self.node(node));
         nodes.map(|node| node.stamp.modified).max().unwrap_or(0)
     }
 

@@ -1,7 +1,6 @@
 //! Nodes, services and checks, with the indices needed to answer queries about them.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::tables::session_checks::SessionChecks;
@@ -13,15 +12,16 @@ use crate::{Check, CheckStatus, Node, Reach, Service};
 /// - A service's node is always in `nodes`. A check's node is, too, and if the check names a service, that is in
 ///   `services`.
 /// - All other tables are indices of `nodes`, `services` and `checks`.
+/// - Queries read the tables directly. Only the methods here change them, which keeps the indices true.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Catalog {
-    nodes: Table<Name, Arc<Node>>,
+    pub(crate) nodes: Table<Name, Arc<Node>>,
     /// By id and name. Two nodes can share an id only if damaged records say so; then the first name counts.
-    node_ids: Set<Names<2>>,
+    pub(crate) node_ids: Set<Names<2>>,
     /// By address and name.
-    nodes_by_address: Addresses<Name>,
+    pub(crate) nodes_by_address: Addresses<Name>,
     /// By node and id.
-    services: Table<Names<2>, Arc<Service>>,
+    pub(crate) services: Table<Names<2>, Arc<Service>>,
     /// By name, node and id.
     instances: Set<Names<3>>,
     /// Proxies and native instances, by the service that they accept connections for, node and id.
@@ -29,33 +29,21 @@ pub(crate) struct Catalog {
     /// That service, by node and id. This saves reading JSON whenever a check changes.
     mesh_names: Table<Names<2>, Name>,
     /// By the service's own address, node and id.
-    services_by_address: Addresses<Names<2>>,
+    pub(crate) services_by_address: Addresses<Names<2>>,
     /// How many instances have each name (under `None`) and how many of those have each tag. Names and tags are spelt
     /// as registered, so `Web` and `web` are listed as two.
-    names: Table<(Name, Option<Name>), usize>,
+    pub(crate) names: Table<(Name, Option<Name>), usize>,
     /// By node and id.
-    checks: Table<Names<2>, Arc<Check>>,
+    pub(crate) checks: Table<Names<2>, Arc<Check>>,
     /// By node, service id (empty for the node's own checks) and check id.
-    checks_by_instance: Set<Names<3>>,
+    pub(crate) checks_by_instance: Set<Names<3>>,
     /// By service name, node and id.
-    checks_by_service: Set<Names<3>>,
-    checks_by_status: Set<(CheckStatus, Names<2>)>,
+    pub(crate) checks_by_service: Set<Names<3>>,
+    pub(crate) checks_by_status: Set<(CheckStatus, Names<2>)>,
     pub(crate) session_checks: SessionChecks,
 }
 
 impl Catalog {
-    /// The node with this name.
-    pub(crate) fn node(&self, name: &str) -> Option<&Arc<Node>> {
-        self.nodes.get(&*fold(name))
-    }
-
-    /// The node with this id.
-    pub(crate) fn node_by_id(&self, id: &str) -> Option<&Arc<Node>> {
-        let id = fold(id);
-        let (key, ()) = self.node_ids.starting_at(&Lookup([&id, ""])).next()?;
-        if key.name(0) == id { self.nodes.get(key.name(1)) } else { None }
-    }
-
     /// The nodes whose id has this prefix, by id.
     pub(crate) fn nodes_by_id_prefix(&self, prefix: &str) -> impl Iterator<Item = &Arc<Node>> + use<'_> {
         let prefix = fold(prefix).into_owned();
@@ -63,59 +51,6 @@ impl Catalog {
             .starting_at(&Lookup([&prefix, ""]))
             .take_while(move |(key, ())| key.name(0).starts_with(&prefix))
             .filter_map(|(key, ())| self.nodes.get(key.name(1)))
-    }
-
-    /// The nodes at an address, by name.
-    pub(crate) fn nodes_at(&self, address: IpAddr) -> impl Iterator<Item = &Arc<Node>> + use<'_> {
-        self.nodes_by_address.at(address).filter_map(|name| self.nodes.get(name))
-    }
-
-    /// How many nodes there are.
-    pub(crate) fn node_count(&self) -> usize {
-        self.nodes.len()
-    }
-
-    /// How many services all nodes have in total.
-    pub(crate) fn service_count(&self) -> usize {
-        self.services.len()
-    }
-
-    /// All nodes, by name.
-    pub(crate) fn nodes(&self) -> impl Iterator<Item = &Arc<Node>> + use<'_> {
-        self.nodes.values()
-    }
-
-    /// A service of a node.
-    pub(crate) fn service(&self, node: &str, id: &str) -> Option<&Arc<Service>> {
-        self.services.get(&Lookup([&fold(node), &fold(id)]))
-    }
-
-    /// The services of a node, by id.
-    pub(crate) fn services_on(&self, node: &str) -> impl Iterator<Item = &Arc<Service>> + use<'_> {
-        self.services.under(node).map(|(_, service)| service)
-    }
-
-    /// All services, by node and id.
-    pub(crate) fn services(&self) -> impl Iterator<Item = &Arc<Service>> + use<'_> {
-        self.services.values()
-    }
-
-    /// The services whose own address is this one, by node and id.
-    pub(crate) fn services_at(&self, address: IpAddr) -> impl Iterator<Item = &Arc<Service>> + use<'_> {
-        self.services_by_address.at(address).filter_map(|key| self.services.get(key))
-    }
-
-    /// The instances of a service, by node and id.
-    pub(crate) fn instances(
-        &self,
-        reach: Reach,
-        name: &str,
-    ) -> impl Iterator<Item = (&Arc<Node>, &Arc<Service>)> + use<'_> {
-        self.instance_keys(reach, name).filter_map(|key| {
-            let node = key.name(1);
-            let id = key.name(2);
-            Some((self.nodes.get(node)?, self.services.get(&Lookup([node, id]))?))
-        })
     }
 
     /// The folded names of the nodes that run instances of a service, each once.
@@ -132,56 +67,13 @@ impl Catalog {
         self.mesh_names.get(&Lookup([&fold(&service.node), &fold(&service.id)]))
     }
 
-    fn instance_keys(&self, reach: Reach, name: &str) -> impl Iterator<Item = &Names<3>> + use<'_> {
+    /// The folded service name, node and id of each instance of a service.
+    pub(crate) fn instance_keys(&self, reach: Reach, name: &str) -> impl Iterator<Item = &Names<3>> + use<'_> {
         let instances = match reach {
             Reach::Direct => &self.instances,
             Reach::Mesh => &self.mesh_instances,
         };
         instances.under(name).map(|(key, ())| key)
-    }
-
-    /// The names of services, each followed by its tags; sorted.
-    pub(crate) fn names(&self) -> impl Iterator<Item = (&str, Option<&str>)> + use<'_> {
-        self.names.iter().map(|((name, tag), _)| (&**name, tag.as_deref()))
-    }
-
-    /// A check of a node.
-    pub(crate) fn check(&self, node: &str, id: &str) -> Option<&Arc<Check>> {
-        self.checks.get(&Lookup([&fold(node), &fold(id)]))
-    }
-
-    /// The checks of a node and of its services, by id.
-    pub(crate) fn checks_on(&self, node: &str) -> impl Iterator<Item = &Arc<Check>> + use<'_> {
-        self.checks.under(node).map(|(_, check)| check)
-    }
-
-    /// The checks of an instance, or of the node itself if `service` is empty; by id.
-    pub(crate) fn checks_of(&self, node: &str, service: &str) -> impl Iterator<Item = &Arc<Check>> + use<'_> {
-        let node = fold(node).into_owned();
-        let service = fold(service).into_owned();
-        self.checks_by_instance
-            .starting_at(&Lookup([&node, &service, ""]))
-            .take_while(move |(key, ())| key.name(0) == node && key.name(1) == service)
-            .filter_map(|(key, ())| self.checks.get(&Lookup([key.name(0), key.name(2)])))
-    }
-
-    /// The checks of all instances of a service, by node and id.
-    pub(crate) fn checks_of_service(&self, name: &str) -> impl Iterator<Item = &Arc<Check>> + use<'_> {
-        let keys = self.checks_by_service.under(name);
-        keys.filter_map(|(key, ())| self.checks.get(&Lookup([key.name(1), key.name(2)])))
-    }
-
-    /// All checks, by node and id.
-    pub(crate) fn checks(&self) -> impl Iterator<Item = &Arc<Check>> + use<'_> {
-        self.checks.values()
-    }
-
-    /// The checks with this status, by node and id.
-    pub(crate) fn checks_in(&self, status: CheckStatus) -> impl Iterator<Item = &Arc<Check>> + use<'_> {
-        self.checks_by_status
-            .starting_at(&(status, Names::new(["", ""])))
-            .take_while(move |((other, _), ())| *other == status)
-            .filter_map(|((_, key), ())| self.checks.get(key))
     }
 
     /// Adds a node, replacing any with the same name.
