@@ -7,13 +7,8 @@ use crate::{
     Index, Key, KeyEntry, KeyOperation, KeyValue, KeyVerb, Refusal, Response, SessionId, SessionReference, Stamp, State,
 };
 
-/// The result of writing a key.
-pub(crate) enum Written {
-    /// The key has this entry now, and may have had it before.
-    Entry(Arc<KeyEntry>),
-    /// The condition did not hold, so nothing was written.
-    No,
-}
+/// The entry that a key has after a conditional write; `None` if the condition did not hold.
+type Written = Option<Arc<KeyEntry>>;
 
 impl State {
     /// Applies a single verb, outside a transaction.
@@ -44,7 +39,7 @@ impl State {
                 Ok(holder) => self.unlock(key, value, holder, effects),
                 // A session that has ended holds nothing: to its client, the lock is as lost as if somebody else had
                 // taken it.
-                Err(Refusal::InvalidSession(_)) => Written::No,
+                Err(Refusal::InvalidSession(_)) => None,
                 Err(refusal) => return Response::Refused(refusal),
             },
             KeyVerb::Delete => {
@@ -63,7 +58,7 @@ impl State {
             | KeyVerb::CheckSession(_)
             | KeyVerb::CheckNotExists => return refused("verbs that only read are allowed only in a transaction"),
         };
-        Response::Flag(matches!(written, Written::Entry(_)))
+        Response::Flag(written.is_some())
     }
 
     /// Writes a key unconditionally. The lock and its index stay as they are.
@@ -77,10 +72,10 @@ impl State {
     pub(super) fn cas(&mut self, key: Key, value: KeyValue, index: Index, effects: &mut Effects) -> Written {
         let old = self.keys.get(&key).cloned();
         if old.as_ref().map_or(0, |old| old.stamp.modified) != index {
-            return Written::No;
+            return None;
         }
         let (session, lock_index) = lock_of(old.as_deref());
-        Written::Entry(self.write(key, value, old, session, lock_index, effects))
+        Some(self.write(key, value, old, session, lock_index, effects))
     }
 
     /// Writes a key and takes its lock, unless a different session holds it. The lock index grows each time the lock
@@ -90,12 +85,12 @@ impl State {
         let (holder, lock_index) = lock_of(old.as_deref());
         let lock_index = match holder {
             Some(holder) if holder == session => lock_index,
-            Some(_) => return Written::No,
+            Some(_) => return None,
             // A restore may bring any number. One that can't grow stays as it is: that is no reason to refuse a write.
             None => lock_index.saturating_add(1),
         };
         self.keys.end_delay(&key);
-        Written::Entry(self.write(key, value, old, Some(session), lock_index, effects))
+        Some(self.write(key, value, old, Some(session), lock_index, effects))
     }
 
     /// Writes a key and releases its lock, if the session holds it.
@@ -103,9 +98,9 @@ impl State {
         let old = self.keys.get(&key).cloned();
         match lock_of(old.as_deref()) {
             (Some(holder), lock_index) if holder == session => {
-                Written::Entry(self.write(key, value, old, None, lock_index, effects))
+                Some(self.write(key, value, old, None, lock_index, effects))
             }
-            _ => Written::No,
+            _ => None,
         }
     }
 

@@ -10,7 +10,7 @@
 
 use std::sync::Arc;
 
-use crate::apply::keys::{MISSING_KEY, Written};
+use crate::apply::keys::MISSING_KEY;
 use crate::apply::registration::{prepare_check, prepare_service, validate_node};
 use crate::apply::{FORMAT_OF_BOUNDS, Outcome};
 use crate::effects::Effects;
@@ -156,40 +156,33 @@ impl State {
         let KeyOperation { key, verb } = operation;
         let name = key.clone();
         let failed = |verb: &str, why: &str| format!("failed to {verb} key {}, {why}", quote(name.as_bytes()));
-        match verb {
-            KeyVerb::Set(value) => Ok(written(&name, self.set(key, value, effects))),
-            KeyVerb::Cas(value, index) => match self.cas(key, value, index, effects) {
-                Written::Entry(entry) => Ok(written(&name, entry)),
-                Written::No => Err(failed("set", "index is stale")),
-            },
+        let entry = match verb {
+            KeyVerb::Set(value) => self.set(key, value, effects),
+            KeyVerb::Cas(value, index) => {
+                self.cas(key, value, index, effects).ok_or_else(|| failed("set", "index is stale"))?
+            }
             KeyVerb::Lock(value, session) => {
                 let holder = self.holder(&session).map_err(|refusal| refusal.to_string())?;
-                match self.lock(key, value, holder, effects) {
-                    Written::Entry(entry) => Ok(written(&name, entry)),
-                    Written::No => Err(failed("lock", "lock is already held")),
-                }
+                self.lock(key, value, holder, effects).ok_or_else(|| failed("lock", "lock is already held"))?
             }
+            KeyVerb::Unlock(_, session) if session.0.is_empty() => return Err("missing session".to_owned()),
             KeyVerb::Unlock(value, session) => {
-                if session.0.is_empty() {
-                    return Err("missing session".to_owned());
-                }
-                match session.id().map_or(Written::No, |session| self.unlock(key, value, session, effects)) {
-                    Written::Entry(entry) => Ok(written(&name, entry)),
-                    Written::No => Err(failed("unlock", "lock isn't held, or is held by another session")),
-                }
+                let unlocked = session.id().and_then(|session| self.unlock(key, value, session, effects));
+                unlocked.ok_or_else(|| failed("unlock", "lock isn't held, or is held by another session"))?
             }
             KeyVerb::Delete => {
                 self.delete(&key, effects);
-                Ok(Vec::new())
+                return Ok(Vec::new());
             }
-            KeyVerb::DeleteCas(index) if self.delete_cas(&key, index, effects) => Ok(Vec::new()),
-            KeyVerb::DeleteCas(_) => Err(failed("delete", "index is stale")),
+            KeyVerb::DeleteCas(index) if self.delete_cas(&key, index, effects) => return Ok(Vec::new()),
+            KeyVerb::DeleteCas(_) => return Err(failed("delete", "index is stale")),
             KeyVerb::DeleteTree => {
                 self.delete_tree(&key, effects);
-                Ok(Vec::new())
+                return Ok(Vec::new());
             }
-            read => self.txn_key_read(&KeyOperation { key, verb: read }, budget),
-        }
+            read => return self.txn_key_read(&KeyOperation { key, verb: read }, budget),
+        };
+        Ok(vec![TxnResult::Key(name, entry, ValueShown::No)])
     }
 
     fn txn_key_read(&self, operation: &KeyOperation, budget: &mut ReadBudget) -> Outcome<Vec<TxnResult>> {
@@ -251,10 +244,6 @@ fn collect(outcomes: impl Iterator<Item = Outcome<Vec<TxnResult>>>) -> Result<Ve
         }
     }
     if errors.is_empty() { Ok(results) } else { Err(errors) }
-}
-
-fn written(key: &Key, entry: Arc<KeyEntry>) -> Vec<TxnResult> {
-    vec![TxnResult::Key(key.clone(), entry, ValueShown::No)]
 }
 
 /// Whether this session holds the lock. An empty reference stands for nobody, and matches a lock that is free.
