@@ -5,6 +5,7 @@ use crate::topic::NodeChange;
 use crate::{Changes, Index, Key, State, Topic};
 
 /// The effects of a command, collected while it is carried out.
+#[derive(Default)]
 pub(crate) struct Effects {
     /// The index with which the command writes.
     pub(crate) index: Index,
@@ -17,25 +18,10 @@ pub(crate) struct Effects {
     replaced: bool,
 }
 
-/// The number of effects before a step.
-#[derive(Clone, Copy)]
-struct Savepoint {
-    keys: usize,
-    touched: usize,
-    nodes: usize,
-}
-
 impl Effects {
     /// No effects yet.
     pub(crate) fn new(index: Index) -> Self {
-        Self {
-            index,
-            keys: Vec::new(),
-            touched: Vec::new(),
-            nodes: Vec::new(),
-            wrote_unwatched: false,
-            replaced: false,
-        }
+        Self { index, ..Self::default() }
     }
 
     /// Records that a key was written or deleted.
@@ -67,16 +53,6 @@ impl Effects {
     fn wrote(&self) -> bool {
         self.wrote_unwatched || !(self.keys.is_empty() && self.touched.is_empty() && self.nodes.is_empty())
     }
-
-    fn savepoint(&self) -> Savepoint {
-        Savepoint { keys: self.keys.len(), touched: self.touched.len(), nodes: self.nodes.len() }
-    }
-
-    fn roll_back(&mut self, to: Savepoint) {
-        self.keys.truncate(to.keys);
-        self.touched.truncate(to.touched);
-        self.nodes.truncate(to.nodes);
-    }
 }
 
 impl State {
@@ -87,11 +63,15 @@ impl State {
         step: impl FnOnce(&mut Self, &mut Effects) -> Result<T, E>,
     ) -> Result<T, E> {
         let before = self.clone();
-        let savepoint = effects.savepoint();
+        let keys_before = effects.keys.len();
+        let touched_before = effects.touched.len();
+        let nodes_before = effects.nodes.len();
         let result = step(self, effects);
         if result.is_err() {
             *self = before;
-            effects.roll_back(savepoint);
+            effects.keys.truncate(keys_before);
+            effects.touched.truncate(touched_before);
+            effects.nodes.truncate(nodes_before);
         }
         result
     }
