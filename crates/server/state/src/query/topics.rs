@@ -7,26 +7,17 @@ impl State {
     /// than an earlier answer for the same topic.
     pub fn last_change(&self, topic: &Topic) -> Index {
         let header = &self.header;
+        // An entry that carries its own last change has a mark only once it is gone.
+        let or_marked = |own: Option<Index>| own.or_else(|| self.marks.get(topic)).unwrap_or(header.reaped);
         let changed = match topic {
             Topic::Key(key) => match self.keys.get(key) {
                 Some(entry) => entry.stamp.modified,
                 None => self.keys.tombstone(key).unwrap_or(header.reaped),
             },
             Topic::KeysUnder(prefix) => self.keys.last_change_under(prefix).max(header.reaped),
-            Topic::Session(id) => match self.sessions.get(*id) {
-                Some(session) => session.stamp.modified,
-                None => self.marks.get(topic).unwrap_or(header.reaped),
-            },
-            Topic::Token(accessor) => match self.token(*accessor) {
-                Some(token) => token.stamp.modified,
-                None => self.marks.get(topic).unwrap_or(header.reaped),
-            },
-            Topic::NodeCoordinate(name) => {
-                match self.coordinates.of(name).map(|coordinate| coordinate.modified).max() {
-                    Some(modified) => modified,
-                    None => self.marks.get(topic).unwrap_or(header.reaped),
-                }
-            }
+            Topic::Session(id) => or_marked(self.sessions.get(*id).map(|session| session.stamp.modified)),
+            Topic::Token(accessor) => or_marked(self.token(*accessor).map(|token| token.stamp.modified)),
+            Topic::NodeCoordinate(name) => or_marked(self.coordinates.of(name).map(|it| it.modified).max()),
             Topic::Autopilot => self.autopilot.as_ref().map_or(0, |autopilot| autopilot.stamp.modified),
             Topic::Service(name) => self.marked(topic).max(self.last_change_of_nodes(Reach::Direct, name)),
             Topic::Health(name) => self.marked(topic).max(self.last_change_of_node_health(Reach::Direct, name)),
@@ -34,9 +25,7 @@ impl State {
             Topic::MeshHealth(name) => {
                 self.marked_in_mesh(topic).max(self.last_change_of_node_health(Reach::Mesh, name))
             }
-            Topic::ConfigEntry(id) => {
-                self.config.get(&id.0, &id.1).map_or_else(|| self.marked(topic), |entry| entry.stamp.modified)
-            }
+            Topic::ConfigEntry(id) => or_marked(self.config.get(&id.0, &id.1).map(|entry| entry.stamp.modified)),
             Topic::ServiceCa => self.service_ca.as_ref().map_or(0, |ca| ca.modify_index),
             Topic::ServiceRoots => self.service_ca.as_ref().map_or(0, |ca| ca.roots_index),
             other => self.marked(other),
