@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use quorate_api as api;
 use quorate_mesh::services;
 use quorate_protocol::validate;
-use quorate_state::{CheckStatus, Service, ServiceAddress, Weights, validate_tags};
+use quorate_state::{CheckStatus, Service, ServiceAddress, Weights, validate_meta, validate_tags};
 
 use crate::definition::*;
 use crate::error::DefinitionError;
@@ -37,7 +37,7 @@ impl ServiceDefinition {
         if body.address == "0.0.0.0" || body.address == "::" || body.address == "[::]" {
             return Err(wrong("Invalid service address"));
         }
-        check_meta(&body.meta)?;
+        validate_meta(&body.meta, &|_| false).map_err(|text| wrong(format!("Invalid Service Meta: {text}")))?;
         let ports = body.ports.part().map_err(|error| wrong(error.to_string()))?;
         api::ServicePort::check(&ports).map_err(|error| wrong(error.to_string()))?;
         let id = id_of(&body).to_owned();
@@ -170,38 +170,6 @@ fn check_families(addresses: &BTreeMap<String, ServiceAddress>) -> Result<(), De
 
 /// The largest weight that a DNS answer can carry.
 const WEIGHT_MAX: i64 = 65_535;
-
-/// Consul's bounds on metadata.
-const META_PAIRS_MAX: usize = 64;
-const META_KEY_BYTES_MAX: usize = 128;
-const META_VALUE_BYTES_MAX: usize = 512;
-
-fn check_meta(meta: &api::catalog::TextMap) -> Result<(), DefinitionError> {
-    if meta.len() > META_PAIRS_MAX {
-        return Err(wrong(format!(
-            "Invalid Service Meta: Node metadata cannot contain more than {META_PAIRS_MAX} key/value pairs"
-        )));
-    }
-    for (key, value) in meta {
-        let problem = if key.is_empty() {
-            "Key cannot be blank".to_owned()
-        } else if !key.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_')) {
-            "Key contains invalid characters".to_owned()
-        } else if key.len() > META_KEY_BYTES_MAX {
-            format!("Key is too long (limit: {META_KEY_BYTES_MAX} characters)")
-        } else if key.starts_with("consul-") {
-            "Key prefix 'consul-' is reserved for internal use".to_owned()
-        } else if value.len() > META_VALUE_BYTES_MAX {
-            format!("Value is too long (limit: {META_VALUE_BYTES_MAX} characters)")
-        } else {
-            continue;
-        };
-        return Err(wrong(format!(
-            "Invalid Service Meta: Couldn't load metadata pair ('{key}', '{value}'): {problem}"
-        )));
-    }
-    Ok(())
-}
 
 fn limit_headers(headers: &BTreeMap<String, Vec<String>>) -> Result<(), DefinitionError> {
     let counts = headers.iter().map(|(name, values)| (name.as_str(), values.len()));

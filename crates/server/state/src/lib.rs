@@ -26,7 +26,9 @@ mod tables;
 mod topic;
 mod types;
 
-pub use apply::{QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, TXN_ANSWER_BYTES_MAX, validate_query, validate_tags};
+pub use apply::{
+    QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, TXN_ANSWER_BYTES_MAX, validate_meta, validate_query, validate_tags,
+};
 pub use command::*;
 pub use quote::quote;
 pub use record::*;

@@ -29,7 +29,7 @@ use crate::{Changes, Command, FORMAT_OF_MESH, Format, Index, Operation, Reach, R
 
 pub use prepared::{QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, validate_query};
 pub(crate) use restore::Staging;
-pub use services::validate_tags;
+pub use services::{validate_meta, validate_tags};
 pub use txn::TXN_ANSWER_BYTES_MAX;
 
 /// From this format on, commands are refused for making something too large: the answer of a transaction that writes,

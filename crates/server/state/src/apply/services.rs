@@ -111,7 +111,7 @@ pub fn validate_tags(service_id: &str, tags: &[String]) -> Result<(), String> {
 }
 
 /// Refuses invalid metadata. `is_allowed` says which of the reserved keys may be used.
-pub(super) fn validate_meta(meta: &BTreeMap<String, String>, is_allowed: &dyn Fn(&str) -> bool) -> Outcome {
+pub fn validate_meta(meta: &BTreeMap<String, String>, is_allowed: &dyn Fn(&str) -> bool) -> Result<(), String> {
     if meta.len() > META_PAIRS_MAX {
         // Consul says "Node" for services, too.
         return Err(format!("Node metadata cannot contain more than {META_PAIRS_MAX} key/value pairs"));
