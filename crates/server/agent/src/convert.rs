@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use quorate_api as api;
 use quorate_mesh::services;
 use quorate_protocol::validate;
-use quorate_state::{CheckStatus, Service, ServiceAddress, Weights, validate_meta, validate_tags};
+use quorate_state::{CheckStatus, Service, ServiceAddress, validate_meta, validate_tags};
 
 use crate::definition::*;
 use crate::error::DefinitionError;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::quote::quote;
-use crate::{AclEntry, Check, Index, Key, KeyEntry, Node, Service, SessionId};
+use crate::{AclEntry, Check, Key, KeyEntry, Node, Service, SessionId};
 
 /// The answer to a command.
 #[derive(Clone, Debug, PartialEq)]
@@ -68,13 +68,4 @@ pub enum Refusal {
     /// Any other reason, worded as clients expect.
     #[error("{0}")]
     Invalid(String),
-}
-
-/// An answer, with the index that a client passes to wait for the next change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Indexed<T> {
-    /// At least 1.
-    pub index: Index,
-    /// The answer.
-    pub value: T,
 }
