@@ -79,7 +79,7 @@ async fn ask(socket: &Path, method: Method, path: &str, body: Option<serde_json:
     request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     // A command may print any amount until its time-out; the end is kept.
     let mut received = Received::new(usize::MAX, ANSWER_BYTES_MAX);
-    let exchanged = exchange::http1(stream, request, &mut received, |_| BodyMode::AsItIs).await;
+    let exchanged = exchange::http1(Box::new(stream), request, &mut received, &|_| BodyMode::AsItIs).await;
     exchanged.map_err(|error| exchange::words(&error))?;
     let answer = received.head.take().ok_or("EOF")?;
     let tail = received.into_tail();

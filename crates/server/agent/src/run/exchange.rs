@@ -12,7 +12,7 @@ use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite};
+use quorate_base::network::Stream;
 
 use super::body::{Body, BodyMode};
 use super::dial;
@@ -54,10 +54,10 @@ impl Received {
 
 /// Sends a request by HTTP/1.1. `mode` decides by the head of the answer what to do with its body.
 pub(super) async fn http1(
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    stream: Box<dyn Stream>,
     request: Request<Full<Bytes>>,
     received: &mut Received,
-    mode: impl FnOnce(&Response<()>) -> BodyMode,
+    mode: &(dyn Fn(&Response<()>) -> BodyMode + Sync),
 ) -> Result<(), hyper::Error> {
     let mut builder = http1::Builder::new();
     builder.ignore_invalid_headers_in_responses(true);

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use hyper::header::{CONTENT_ENCODING, HeaderValue, LOCATION};
 use hyper::{Method, Response, StatusCode};
+use quorate_base::network::Stream;
 use quorate_base::percent;
 use quorate_state::CheckStatus;
 use tokio::time::{Instant, timeout_at};
@@ -140,8 +141,8 @@ pub async fn read_http_answer(answer: Vec<u8>) -> Result<(u16, String), String> 
     let check = Http { method: "GET".to_owned(), follow_redirects: true, ..Http::default() };
     let hop = Hop::first(&check, Url::parse("http://user:secret@server.test:81/a/b?c")?);
     let mut received = Received::new(BODY_BYTES_MAX, KEPT_MAX);
-    let stream = tokio::io::join(std::io::Cursor::new(answer), tokio::io::sink());
-    let answered = exchange::http1(stream, hop.request()?, &mut received, |head| body_mode(&hop, head)).await;
+    let stream = Box::new(tokio::io::join(std::io::Cursor::new(answer), tokio::io::sink()));
+    let answered = exchange::http1(stream, hop.request()?, &mut received, &|head| body_mode(&hop, head)).await;
     let Some(head) = received.head.take() else {
         return Err(answered.err().map(|error| exchange::words(&error)).unwrap_or_default());
     };
@@ -164,15 +165,15 @@ async fn ask(tls: &TlsConfigs, hop: &Hop<'_>, received: &mut Received) -> Result
     let request = hop.request()?;
     let mode = |head: &Response<()>| body_mode(hop, head);
     let stream = dial::tcp(&hop.url.address(default_port)).await?;
-    let answered = if default_port == 80 {
-        exchange::http1(stream, request, received, mode).await
+    let stream: Box<dyn Stream> = if default_port == 80 {
+        Box::new(stream)
     } else {
         let stream = tls.connect(stream, hop.url.host_name(), &hop.check.tls, Alpn::Anything).await;
         let stream = stream.map_err(|problem| match &*problem {
             NO_TLS => "http: server gave HTTP response to HTTPS client".to_owned(),
             _ => problem,
         })?;
-        exchange::http1(stream, request, received, mode).await
+        Box::new(stream)
     };
-    answered.map_err(|error| exchange::words(&error))
+    exchange::http1(stream, request, received, &mode).await.map_err(|error| exchange::words(&error))
 }

@@ -9,6 +9,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
 
 use bytes::{Buf as _, Bytes};
+use quorate_base::network::Stream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// The most bytes of a head, including the informational responses before it, as in Go.
@@ -25,8 +26,8 @@ pub(super) const STATUS_HEADER: &str = "status";
 pub(super) const MALFORMED: &str = "net/http: HTTP/1.x transport connection broken: malformed HTTP response";
 
 /// A connection whose answer begins with a regular head.
-pub(super) struct Lenient<S> {
-    stream: S,
+pub(super) struct Lenient {
+    stream: Box<dyn Stream>,
     /// Whether sending has begun. Until then nothing is read, because hyper refuses an answer to no request.
     has_sent: bool,
     reader: Option<Waker>,
@@ -36,13 +37,13 @@ pub(super) struct Lenient<S> {
     unread: Bytes,
 }
 
-impl<S> Lenient<S> {
-    pub(super) fn new(stream: S) -> Self {
+impl Lenient {
+    pub(super) fn new(stream: Box<dyn Stream>) -> Self {
         Self { stream, has_sent: false, reader: None, parser: Some(Parser::default()), unread: Bytes::new() }
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Lenient<S> {
+impl AsyncRead for Lenient {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, to: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         if !this.has_sent {
@@ -70,7 +71,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Lenient<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Lenient<S> {
+impl AsyncWrite for Lenient {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         self.has_sent = true;
         if let Some(reader) = self.reader.take() {
