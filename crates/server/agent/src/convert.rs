@@ -269,11 +269,11 @@ fn check(body: api::AgentCheckDefinition) -> Check {
         return Check::Docker(Docker { container: body.docker_container_id, arguments: body.script_args });
     }
     if repeats && !body.script_args.is_empty() {
-        return Check::Script(Script { arguments: body.script_args });
+        return Check::Script(body.script_args);
     }
     if repeats && !body.h2ping.is_empty() {
         let uses_tls = body.h2ping_use_tls.unwrap_or(true);
-        return Check::H2Ping(H2Ping { address: body.h2ping, tls: uses_tls.then_some(tls) });
+        return Check::H2Ping(Target { address: body.h2ping, tls: uses_tls.then_some(tls) });
     }
     if repeats && !body.os_service.is_empty() {
         return Check::OsService(body.os_service);

@@ -103,8 +103,8 @@ impl CheckDefinition {
 pub enum Check {
     /// Waits for reports; critical if there is none for this long.
     Ttl(Duration),
-    /// Runs a command.
-    Script(Script),
+    /// Runs a program with its arguments; never empty.
+    Script(Vec<String>),
     /// Requests a URL.
     Http(Http),
     /// Connects.
@@ -114,7 +114,7 @@ pub enum Check {
     /// Calls a gRPC health service.
     Grpc(Grpc),
     /// Pings by HTTP/2.
-    H2Ping(H2Ping),
+    H2Ping(Target),
     /// Runs a command in a container.
     Docker(Docker),
     /// Takes over the health of a service or a node.
@@ -147,13 +147,6 @@ impl Check {
     pub fn is_script(&self) -> bool {
         matches!(self, Self::Script(_) | Self::Docker(_))
     }
-}
-
-/// A command with its arguments.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Script {
-    /// The program and its arguments; never empty.
-    pub arguments: Vec<String>,
 }
 
 /// How certificates are verified.
@@ -210,15 +203,6 @@ impl Grpc {
     pub fn service(&self) -> &str {
         self.endpoint.split_once('/').map_or("", |(_, service)| service)
     }
-}
-
-/// An address to ping by HTTP/2.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct H2Ping {
-    /// Host and port.
-    pub address: String,
-    /// Set if it speaks TLS.
-    pub tls: Option<Tls>,
 }
 
 /// A command in a container.

@@ -28,8 +28,7 @@ pub mod store;
 
 pub use agent::{Agent, Refused};
 pub use definition::{
-    Alias, Check, CheckDefinition, Docker, Grpc, H2Ping, Http, Script, ServiceDefinition, Sidecar, Source, Target,
-    Thresholds, Tls,
+    Alias, Check, CheckDefinition, Docker, Grpc, Http, ServiceDefinition, Sidecar, Source, Target, Thresholds, Tls,
 };
 pub use envoy::NEEDS_ENVOY;
 pub use error::{AgentError, DefinitionError};

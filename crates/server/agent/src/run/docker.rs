@@ -11,7 +11,6 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::header::{CONTENT_TYPE, HOST, HeaderValue};
 use hyper::{Method, Request, StatusCode};
-use quorate_state::CheckStatus;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::net::UnixStream;
@@ -19,7 +18,7 @@ use tokio::net::UnixStream;
 use super::body::BodyMode;
 use super::exchange::Received;
 use super::output::Tail;
-use super::{critical, dial, exchange, go_text};
+use super::{critical, dial, exchange, go_text, script};
 use crate::definition::Docker;
 use crate::machine::RunResult;
 
@@ -60,12 +59,7 @@ async fn exec(socket: &Path, check: &Docker, bytes_max: usize) -> Result<RunResu
     let inspected = ask(socket, Method::GET, &format!("/exec/{id}/json"), None).await;
     let inspected = inspected.map_err(|problem| format!("inspect exec failed for container {container}: {problem}"))?;
     let Inspected { exit_code } = read(&inspected)?;
-    let status = match exit_code {
-        Some(0) => CheckStatus::Passing,
-        Some(1) => CheckStatus::Warning,
-        _ => CheckStatus::Critical,
-    };
-    Ok(RunResult { status, output: frames(&output, bytes_max).summary() })
+    Ok(RunResult { status: script::status(exit_code), output: frames(&output, bytes_max).summary() })
 }
 
 /// Makes one request on a new connection. An error status is returned as an error with Docker's message.

@@ -13,8 +13,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, timeout_at};
 
 use super::tls::{Alpn, TlsConfigs};
-use super::{critical, dial, passing};
-use crate::definition::H2Ping;
+use super::{critical, dial, passing, tcp};
+use crate::definition::Target;
 use crate::machine::RunResult;
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -26,20 +26,13 @@ const PING_PAYLOAD: [u8; 8] = *b"quorate.";
 /// The largest payload that HTTP/2 allows without a different setting.
 const PAYLOAD_BYTES_MAX: usize = 16_384;
 
-pub(super) async fn run(tls: &TlsConfigs, ping: &H2Ping, timeout: Duration) -> RunResult {
+pub(super) async fn run(tls: &TlsConfigs, ping: &Target, timeout: Duration) -> RunResult {
     let deadline = Instant::now() + timeout;
-    match timeout_at(deadline, connect(tls, ping)).await {
+    match timeout_at(deadline, tcp::connect(tls, ping, Alpn::Http2)).await {
         Ok(Ok(stream)) => exchanged(deadline, stream).await,
         Ok(Err(problem)) => critical(format!("Failed to dial to {}: {problem}", ping.address)),
         Err(_) => critical(format!("Failed to dial to {}: context deadline exceeded", ping.address)),
     }
-}
-
-async fn connect(tls: &TlsConfigs, ping: &H2Ping) -> Result<Box<dyn Stream>, String> {
-    let stream = dial::tcp(&ping.address).await?;
-    let Some(how) = &ping.tls else { return Ok(Box::new(stream)) };
-    let host = dial::host(&ping.address)?;
-    Ok(Box::new(tls.connect(stream, host, how, Alpn::Http2).await?))
 }
 
 async fn exchanged(deadline: Instant, stream: Box<dyn Stream>) -> RunResult {

@@ -8,7 +8,6 @@ use quorate_state::CheckStatus;
 
 use super::guard::Guard;
 use super::{critical, script};
-use crate::definition::Script;
 use crate::machine::RunResult;
 
 pub(super) async fn run(guard: Option<&Arc<Guard>>, name: &str, timeout: Duration, bytes_max: usize) -> RunResult {
@@ -16,8 +15,8 @@ pub(super) async fn run(guard: Option<&Arc<Guard>>, name: &str, timeout: Duratio
         return critical(format!("{name:?} is not the name of a service"));
     }
     let properties = "--property=LoadState,ActiveState,SubState";
-    let arguments = ["systemctl", "show", "--no-pager", properties, "--", name].map(str::to_owned).into();
-    let shown = script::run(guard, &Script { arguments }, timeout, bytes_max).await;
+    let arguments = ["systemctl", "show", "--no-pager", properties, "--", name].map(str::to_owned);
+    let shown = script::run(guard, &arguments, timeout, bytes_max).await;
     if shown.status != CheckStatus::Passing {
         return critical(format!("OS service {name:?} can't be looked up: {}", shown.output.trim_end()));
     }

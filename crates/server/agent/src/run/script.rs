@@ -14,18 +14,22 @@ use super::orphans::Mark;
 use super::output::{Tail, output_pipe};
 use super::running::Running;
 use super::{critical, dial, go_text};
-use crate::definition::Script;
 use crate::machine::RunResult;
 
-pub(super) async fn run(guard: Option<&Arc<Guard>>, script: &Script, timeout: Duration, bytes_max: usize) -> RunResult {
-    let (mut running, mut pipe, mark) = match start(guard, &script.arguments) {
+pub(super) async fn run(
+    guard: Option<&Arc<Guard>>,
+    arguments: &[String],
+    timeout: Duration,
+    bytes_max: usize,
+) -> RunResult {
+    let (mut running, mut pipe, mark) = match start(guard, arguments) {
         Ok(started) => started,
         Err(problem) => return critical(problem),
     };
     let mut tail = Tail::new(bytes_max);
     let ended = tokio::time::timeout(timeout, tail.read_until(running.wait(), &mut pipe)).await;
     match ended {
-        Ok(Ok(exit)) => RunResult { status: status(exit.code()), output: tail.summary() },
+        Ok(Ok(exit)) => RunResult { status: status(exit.code().map(i64::from)), output: tail.summary() },
         Ok(Err(error)) => critical(dial::words(&error)),
         Err(_) => {
             drop(running);
@@ -42,7 +46,7 @@ pub(super) async fn run(guard: Option<&Arc<Guard>>, script: &Script, timeout: Du
 }
 
 /// The status that an exit code stands for. A script that was killed has none.
-fn status(code: Option<i32>) -> CheckStatus {
+pub(super) fn status(code: Option<i64>) -> CheckStatus {
     match code {
         Some(0) => CheckStatus::Passing,
         Some(1) => CheckStatus::Warning,

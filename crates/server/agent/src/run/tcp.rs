@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quorate_base::network::Stream;
+
 use super::tls::{Alpn, TlsConfigs};
 use super::{critical, dial, passing};
 use crate::definition::Target;
@@ -9,16 +11,18 @@ use crate::machine::RunResult;
 
 pub(super) async fn run(tls: &TlsConfigs, target: &Target, timeout: Duration) -> RunResult {
     let address = &target.address;
-    let work = async {
-        let stream = dial::tcp(address).await?;
-        let Some(how) = &target.tls else { return Ok(format!("TCP connect {address}: Success")) };
-        let host = dial::host(address)?;
-        tls.connect(stream, host, how, Alpn::Anything).await?;
-        Ok::<_, String>(format!("TCP+TLS connect {address}: Success"))
-    };
-    match tokio::time::timeout(timeout, work).await {
-        Ok(Ok(output)) => passing(output),
+    let kind = if target.tls.is_some() { "TCP+TLS" } else { "TCP" };
+    match tokio::time::timeout(timeout, connect(tls, target, Alpn::Anything)).await {
+        Ok(Ok(_)) => passing(format!("{kind} connect {address}: Success")),
         Ok(Err(problem)) => critical(problem),
         Err(_) => critical(format!("dial tcp {address}: i/o timeout")),
     }
+}
+
+/// Connects, and makes the TLS handshake if the target has one.
+pub(super) async fn connect(tls: &TlsConfigs, target: &Target, alpn: Alpn) -> Result<Box<dyn Stream>, String> {
+    let stream = dial::tcp(&target.address).await?;
+    let Some(how) = &target.tls else { return Ok(Box::new(stream)) };
+    let host = dial::host(&target.address)?;
+    Ok(Box::new(tls.connect(stream, host, how, alpn).await?))
 }
