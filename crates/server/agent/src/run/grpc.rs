@@ -24,6 +24,8 @@ use crate::machine::RunResult;
 
 /// The largest answer. A few bytes are expected.
 const ANSWER_BYTES_MAX: usize = 4096;
+/// The serving status that passes.
+const SERVING: u64 = 1;
 
 pub(super) async fn run(tls: &TlsConfigs, host: &Host, check: &Grpc, timeout: Duration) -> RunResult {
     match tokio::time::timeout(timeout, ask(tls, host, check)).await {
@@ -94,10 +96,8 @@ async fn call(
             refuse_error(trailers)?;
         }
         match read_health_reply(&body.to_bytes()) {
-            Some(HealthReply::Serving) => Ok(()),
-            Some(HealthReply::Other(status)) => {
-                Err(format!("gRPC {} serving status: {}", check.endpoint, status_word(status)))
-            }
+            Some(SERVING) => Ok(()),
+            Some(status) => Err(format!("gRPC {} serving status: {}", check.endpoint, status_word(status))),
             None => Err("rpc error: code = Internal desc = the answer is not a health response".to_owned()),
         }
     })
@@ -163,19 +163,9 @@ fn health_request(service: &str) -> Bytes {
     framed.into()
 }
 
-/// The answer of a health service.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HealthReply {
-    /// SERVING.
-    Serving,
-    /// Any other status, by its number.
-    Other(u64),
-}
-
-/// Reads the framed answer of a health service; `None` if it isn't one. Unknown fields are skipped.
-pub fn read_health_reply(body: &[u8]) -> Option<HealthReply> {
-    let status = u64::decode(quorate_grpc::only_message(body)?).ok()?;
-    Some(if status == 1 { HealthReply::Serving } else { HealthReply::Other(status) })
+/// Reads the status in the framed answer of a health service; `None` if it isn't one. Unknown fields are skipped.
+pub fn read_health_reply(body: &[u8]) -> Option<u64> {
+    u64::decode(quorate_grpc::only_message(body)?).ok()
 }
 
 #[cfg(test)]
@@ -191,12 +181,11 @@ mod tests {
 
     #[test]
     fn answers_are_read() {
-        use HealthReply::{Other, Serving};
         for (body, reply) in [
-            (&[0, 0, 0, 0, 2, 8, 1][..], Some(Serving)),
-            (&[0, 0, 0, 0, 2, 8, 2], Some(Other(2))),
-            (&[0, 0, 0, 0, 0], Some(Other(0))),
-            (&[0, 0, 0, 0, 5, 0x12, 1, 9, 8, 1], Some(Serving)),
+            (&[0, 0, 0, 0, 2, 8, 1][..], Some(SERVING)),
+            (&[0, 0, 0, 0, 2, 8, 2], Some(2)),
+            (&[0, 0, 0, 0, 0], Some(0)),
+            (&[0, 0, 0, 0, 5, 0x12, 1, 9, 8, 1], Some(SERVING)),
             (&[1, 0, 0, 0, 2, 8, 1], None),
             (&[0, 0, 0, 0, 3, 8, 1], None),
             (&[0, 0, 0, 0, 1, 8], None),

@@ -36,7 +36,7 @@ use crate::definition::{Alias, Check, CheckDefinition};
 use crate::machine::{RunResult, health_of};
 use crate::settings::Settings;
 
-pub use grpc::{HealthReply, read_health_reply};
+pub use grpc::read_health_reply;
 pub use guard::{GUARD_COMMAND, Guard, guard_scripts};
 pub use http::{Sender, read_http_answer};
 pub use output::{Tail, output_pipe};
