@@ -25,7 +25,7 @@ use crate::convert;
 use crate::definition::{CheckDefinition, ServiceDefinition, Source};
 use crate::envoy::NEEDS_ENVOY;
 use crate::error::{AgentError, DefinitionError};
-use crate::machine::{Changed, Effect, Entries, Machine, Reason, StoreKey, TtlState};
+use crate::machine::{Changed, Effect, Entries, Machine, Reason, TtlState};
 use crate::run::{Guard, Runner};
 use crate::settings::Settings;
 use crate::store::{Receipt, Record, Store};
@@ -220,7 +220,7 @@ impl Agent {
         let before = machine.entries();
         machine.register_service(now, definition, Source::Api, replace_checks)?;
         self.log_service(&id, &before, &machine.entries(), &for_envoy);
-        Ok(self.keep_service(&id, body))
+        Ok(self.keep_service(body))
     }
 
     /// Removes a service with its checks and its sidecar.
@@ -252,7 +252,7 @@ impl Agent {
                 }
                 Some(_) => tracing::info!(check = id, client, "Changed check"),
             }
-            Ok::<_, AgentError>(self.keep(&StoreKey::Check(id.as_str().into()), record))
+            Ok::<_, AgentError>(self.keep(record))
         });
         self.kept(registered.0?).await
     }
@@ -310,15 +310,11 @@ impl Agent {
     }
 
     /// Stores a service and its checks. Each check has a file of its own, since it may be removed or replaced alone.
-    fn keep_service(&self, id: &str, body: api::ServiceDefinition) -> Vec<Receipt> {
-        let checks = convert::checks_of(&body).into_iter().filter_map(|check| {
-            let key = StoreKey::Check(check.id.as_str().into());
-            self.keep(&key, Record::Check { definition: Box::new(check), is_of_service: true })
-        });
-        let mut receipts: Vec<Receipt> = checks.collect();
+    fn keep_service(&self, body: api::ServiceDefinition) -> Vec<Receipt> {
+        let checks = convert::checks_of(&body).into_iter();
+        let checks = checks.map(|check| Record::Check { definition: Box::new(check), is_of_service: true });
         let alone = api::ServiceDefinition { check: None, checks: Vec::new(), ..body };
-        receipts.extend(self.keep(&StoreKey::Service(id.into()), Record::Service(Box::new(alone))));
-        receipts
+        checks.chain([Record::Service(Box::new(alone))]).filter_map(|record| self.keep(record)).collect()
     }
 
     fn with_token<'a>(&'a self, reason: Option<&'a str>) -> Option<Reason<'a>> {
@@ -327,8 +323,7 @@ impl Agent {
 
     fn keep_maintenance(&self, changed: Changed) -> Option<Receipt> {
         let Changed::Added(check) = changed else { return None };
-        let record = Record::Maintenance { service_id: check.service_id, notes: check.notes, token: check.token };
-        self.keep(&StoreKey::Check(check.id.as_str().into()), record)
+        self.keep(Record::Maintenance { service_id: check.service_id, notes: check.notes, token: check.token })
     }
 
     /// Makes these the only definitions from configuration files, at startup and on reload. Unchanged ones are not
@@ -450,17 +445,14 @@ impl Agent {
             }
             Effect::KeepState(id, TtlState { status, output, left_ms }) => {
                 let expires_ms = self.inner.host.wall.now_ms().saturating_add(left_ms);
-                let record = Record::State { id: id.to_string(), status, output, expires_ms };
-                return self.keep(&StoreKey::State(id), record);
+                return self.keep(Record::State { id: id.to_string(), status, output, expires_ms });
             }
             Effect::KeepStatus(id, TtlState { status, output, left_ms }) => {
                 let until_ms = self.inner.host.wall.now_ms().saturating_add(left_ms);
-                let record = Record::Status { id: id.to_string(), status, output, until_ms };
-                return self.keep(&StoreKey::State(id), record);
+                return self.keep(Record::Status { id: id.to_string(), status, output, until_ms });
             }
             Effect::KeepProxy(id, state) => {
-                let record = Record::Proxy { id: id.to_string(), state };
-                return self.keep(&StoreKey::Proxy(id), record);
+                return self.keep(Record::Proxy { id: id.to_string(), state });
             }
             Effect::Forget(key) => return self.inner.store.as_ref().map(|store| store.put(&key, None)),
             Effect::Sync => self.inner.wake_sync.notify_one(),
@@ -470,8 +462,8 @@ impl Agent {
         None
     }
 
-    fn keep(&self, key: &StoreKey, record: Record) -> Option<Receipt> {
-        Some(self.inner.store.as_ref()?.put(key, Some(record.encode())))
+    fn keep(&self, record: Record) -> Option<Receipt> {
+        Some(self.inner.store.as_ref()?.put(&record.key(), Some(record.encode())))
     }
 
     /// Waits until all of these writes were attempted. Fails if one of them did.

@@ -147,7 +147,7 @@ enum Content {
 
 impl Record {
     /// What it is about.
-    pub(super) fn key(&self) -> StoreKey {
+    pub(crate) fn key(&self) -> StoreKey {
         let id_or_name = |id: &str, name: &str| Id::from(if id.is_empty() { name } else { id });
         match self {
             Self::Service(service) => StoreKey::Service(id_or_name(&service.id, &service.name)),
