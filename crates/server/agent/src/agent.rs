@@ -420,6 +420,11 @@ impl Agent {
         let mut machine = self.machine();
         let now = self.now();
         let returned = call(&mut machine, now);
+        (returned, self.perform_effects(&mut machine, now))
+    }
+
+    /// The part of [`Self::act`] that need not be compiled for each call.
+    fn perform_effects(&self, machine: &mut Machine, now: u64) -> Vec<Receipt> {
         machine.start_runs(now);
         let mut written = Vec::new();
         while let Some(effect) = machine.take_effect() {
@@ -430,7 +435,7 @@ impl Agent {
         if next < self.inner.driver_sleeps_until.load(Ordering::Relaxed) {
             self.inner.wake_driver.notify_one();
         }
-        (returned, written)
+        written
     }
 
     /// Carries out an effect, without waiting for the result.
