@@ -94,22 +94,12 @@ impl Agent {
                     self.restore_definition(definition, is_of_service, by_file)
                 })
             }
-            Record::Maintenance { service_id, notes, token } if service_id.is_empty() => {
-                self.act(|machine, now| {
-                    machine.node_maintenance(now, Some(Reason { text: &notes, token: &token.exposed }))
-                });
-                Ok(())
-            }
             Record::Maintenance { service_id, notes, token } => {
-                let put = self
-                    .act(|machine, now| {
-                        machine.service_maintenance(
-                            now,
-                            &service_id,
-                            Some(Reason { text: &notes, token: &token.exposed }),
-                        )
-                    })
-                    .0;
+                let reason = Some(Reason { text: &notes, token: &token.exposed });
+                let (put, _) = self.act(|machine, now| match service_id.as_str() {
+                    "" => Ok(machine.node_maintenance(now, reason)),
+                    id => machine.service_maintenance(now, id, reason),
+                });
                 if put.is_err() {
                     self.forget(StoreKey::Check(maintenance_of(&service_id).into()));
                 }

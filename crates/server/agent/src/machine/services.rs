@@ -178,19 +178,20 @@ impl Machine {
         if !self.services.contains_key(id) {
             return Err(AgentError::UnknownService(id.to_owned()));
         }
-        Ok(self.maintenance(now, maintenance_of(id), id, reason))
+        Ok(self.maintenance(now, id, reason))
     }
 
     /// Turns maintenance mode of the node on (with a reason) or off.
     pub fn node_maintenance(&mut self, now: u64, reason: Option<Reason<'_>>) -> Changed {
-        self.maintenance(now, NODE_MAINTENANCE.to_owned(), "", reason)
+        self.maintenance(now, "", reason)
     }
 
-    fn maintenance(&mut self, now: u64, id: String, service_id: &str, reason: Option<Reason<'_>>) -> Changed {
+    fn maintenance(&mut self, now: u64, service_id: &str, reason: Option<Reason<'_>>) -> Changed {
+        let id = maintenance_of(service_id);
         let is_there = self.checks.contains_key(&*id);
         match reason {
             Some(Reason { text, token }) if !is_there => {
-                let definition = CheckDefinition { token: token.into(), ..maintenance_check(id, service_id, text) };
+                let definition = CheckDefinition { token: token.into(), ..maintenance_check(service_id, text) };
                 self.put_check(now, definition.clone(), Source::Api, false, CheckStatus::Critical);
                 Changed::Added(Box::new(definition))
             }
@@ -292,7 +293,7 @@ pub(crate) fn maintenance_of(service_id: &str) -> String {
 }
 
 /// The check that stands for maintenance mode.
-pub(crate) fn maintenance_check(id: String, service_id: &str, reason: &str) -> CheckDefinition {
+pub(crate) fn maintenance_check(service_id: &str, reason: &str) -> CheckDefinition {
     let what = if service_id.is_empty() { "node" } else { "service" };
     let notes = match reason {
         "" => format!(
@@ -302,7 +303,7 @@ pub(crate) fn maintenance_check(id: String, service_id: &str, reason: &str) -> C
     };
     let name = if service_id.is_empty() { "Node Maintenance Mode" } else { "Service Maintenance Mode" };
     CheckDefinition {
-        id,
+        id: maintenance_of(service_id),
         name: name.to_owned(),
         notes,
         service_id: service_id.to_owned(),

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::json::{prune, take};
 use crate::convert::show_as_of_service;
 use crate::definition::{CheckDefinition, ServiceDefinition};
-use crate::machine::{StoreKey, maintenance_check, maintenance_of};
+use crate::machine::{StoreKey, maintenance_check};
 use crate::store::Record;
 
 /// The name and tags of each service in configuration files, by id. Consul has them in the file of a check, and its ACLs
@@ -46,7 +46,7 @@ pub fn encode(record: &Record, defined: &Defined, all: &BTreeMap<StoreKey, Recor
             json!({"Check": shown, "ChkType": check_type(body, &definition.id), "Token": body.token, "Source": SOURCE})
         }
         Record::Maintenance { service_id, notes, token } => {
-            let definition = maintenance_check(maintenance_of(service_id), service_id, notes);
+            let definition = maintenance_check(service_id, notes);
             json!({"Check": shown(&definition, defined, all), "Token": token.exposed, "Source": SOURCE})
         }
         Record::State { id, status, output, expires_ms } => {
