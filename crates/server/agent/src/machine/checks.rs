@@ -422,9 +422,6 @@ fn cut(output: String, bytes_max: usize) -> String {
     if output.len() <= bytes_max {
         return output;
     }
-    let mut end = bytes_max;
-    while !output.is_char_boundary(end) {
-        end -= 1;
-    }
+    let end = output.floor_char_boundary(bytes_max);
     format!("{} ... (captured {bytes_max} of {} bytes)", &output[..end], output.len())
 }

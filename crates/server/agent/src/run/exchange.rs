@@ -88,20 +88,9 @@ pub(super) fn words(error: &hyper::Error) -> String {
     if error.is_parse() {
         return MALFORMED.to_owned();
     }
-    match io_error(error) {
+    let mut causes = std::iter::successors(error.source(), |&cause| cause.source());
+    match causes.find_map(|cause| cause.downcast_ref::<io::Error>()) {
         Some(error) => dial::words(error),
         None => "EOF".to_owned(),
     }
-}
-
-/// The error of the operating system that caused this one, if any.
-fn io_error(error: &hyper::Error) -> Option<&io::Error> {
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        if let Some(error) = error.downcast_ref() {
-            return Some(error);
-        }
-        cause = error.source();
-    }
-    None
 }
