@@ -12,7 +12,7 @@ use base64::Engine as _;
 use bytes::Bytes;
 use hyper::Response;
 use quorate_base::panics::OrAbort as _;
-use ring::digest::{SHA256, digest};
+use quorate_state::SecretDigest;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use tokio::time::Instant;
@@ -48,8 +48,8 @@ pub struct Started<'a> {
 
 /// A login that has been started.
 struct Attempt {
-    state: Fingerprint,
-    client_nonce: Fingerprint,
+    state: SecretDigest,
+    client_nonce: SecretDigest,
     /// What the ID token must repeat.
     nonce: String,
     /// `None` without PKCE.
@@ -57,16 +57,6 @@ struct Attempt {
     redirect_uri: String,
     meta: Meta,
     started: Instant,
-}
-
-/// The hash of a secret. The time that it takes to compare two of them says nothing about the secrets.
-#[derive(PartialEq)]
-struct Fingerprint(Vec<u8>);
-
-impl Fingerprint {
-    fn of(secret: &str) -> Self {
-        Self(digest(&SHA256, secret.as_bytes()).as_ref().to_vec())
-    }
 }
 
 /// What a provider gives for a code.
@@ -109,8 +99,8 @@ impl Oidc {
             attempts.pop_front();
         }
         attempts.push_back(Attempt {
-            state: Fingerprint::of(&state),
-            client_nonce: Fingerprint::of(client_nonce),
+            state: SecretDigest::of(&state),
+            client_nonce: SecretDigest::of(client_nonce),
             nonce,
             code_verifier,
             redirect_uri: redirect_uri.to_owned(),
@@ -127,7 +117,7 @@ impl Oidc {
             return Err(failed("OAuth code parameter not provided"));
         }
         let attempt = self.take(state).ok_or_else(|| failed("Expired or missing OAuth state."))?;
-        if attempt.client_nonce != Fingerprint::of(client_nonce) {
+        if attempt.client_nonce != SecretDigest::of(client_nonce) {
             return Err(failed("ClientNonce is not the one that this login was started with"));
         }
         let discovery = self.discovery().await?;
@@ -146,7 +136,7 @@ impl Oidc {
     }
 
     fn take(&self, state: &str) -> Option<Attempt> {
-        let state = Fingerprint::of(state);
+        let state = SecretDigest::of(state);
         let mut attempts = self.attempts();
         let position = attempts.iter().position(|attempt| attempt.state == state)?;
         attempts.remove(position)
