@@ -5,16 +5,14 @@ use std::sync::Arc;
 use crate::apply::Outcome;
 use crate::effects::Effects;
 use crate::quote::quote;
-use crate::{CatalogVerb, Check, Index, Node, Service, Stamp, State, TxnResult};
+use crate::{CatalogVerb, Check, Node, Service, Stamp, State, TxnResult};
 
 impl State {
     pub(super) fn txn_node(&mut self, verb: CatalogVerb, node: Node, effects: &mut Effects) -> Outcome<Vec<TxnResult>> {
-        let stale = |verb: &str| Err(format!("failed to {verb} node {}, index is stale", quote(&node.name)));
         let old = self.node(&node.name).map(|old| old.stamp);
+        check_index(verb, old, || format!("node {}", quote(&node.name)))?;
         match verb {
             CatalogVerb::Get => return self.txn_node_get(&node),
-            CatalogVerb::Cas(index) if !may_write(old, index) => return stale("set"),
-            CatalogVerb::DeleteCas(index) if !may_delete(old, index) => return stale("delete"),
             CatalogVerb::Delete | CatalogVerb::DeleteCas(_) => {
                 self.remove_node(&node.name, effects);
                 return Ok(Vec::new());
@@ -48,23 +46,14 @@ impl State {
     ) -> Outcome<Vec<TxnResult>> {
         let node = service.node.clone();
         let id = service.id.clone();
-        let stale = |verb: &str| {
-            Err(format!("failed to {verb} service {} on node {}, index is stale", quote(&id), quote(&node)))
-        };
         let old = self.service_on(&node, &id).map(|old| old.stamp);
+        check_index(verb, old, || format!("service {} on node {}", quote(&id), quote(&node)))?;
         match verb {
             CatalogVerb::Get => return self.txn_service_get(&service),
-            CatalogVerb::Cas(index) if !may_write(old, index) => return stale("set"),
-            CatalogVerb::DeleteCas(index) if !may_delete(old, index) => return stale("delete"),
-            CatalogVerb::Delete | CatalogVerb::DeleteCas(_) => {
-                self.remove_service(&node, &id, effects);
-                return Ok(Vec::new());
-            }
-            CatalogVerb::Set | CatalogVerb::Cas(_) => {}
+            CatalogVerb::Delete | CatalogVerb::DeleteCas(_) => self.remove_service(&node, &id, effects),
+            CatalogVerb::Set | CatalogVerb::Cas(_) => self.put_service(service, effects)?,
         }
-        self.put_service(service, effects)?;
-        let now = self.service_on(&node, &id);
-        Ok(now.map(|service| TxnResult::Service(service.clone())).into_iter().collect())
+        Ok(self.service_on(&node, &id).cloned().map(TxnResult::Service).into_iter().collect())
     }
 
     pub(super) fn txn_service_get(&self, service: &Service) -> Outcome<Vec<TxnResult>> {
@@ -82,22 +71,14 @@ impl State {
     ) -> Outcome<Vec<TxnResult>> {
         let node = check.node.clone();
         let id = check.id.clone();
-        let stale =
-            |verb: &str| Err(format!("failed to {verb} check {} on node {}, index is stale", quote(&id), quote(&node)));
         let old = self.check(&node, &id).map(|old| old.stamp);
+        check_index(verb, old, || format!("check {} on node {}", quote(&id), quote(&node)))?;
         match verb {
             CatalogVerb::Get => return self.txn_check_get(&check),
-            CatalogVerb::Cas(index) if !may_write(old, index) => return stale("set"),
-            CatalogVerb::DeleteCas(index) if !may_delete(old, index) => return stale("delete"),
-            CatalogVerb::Delete | CatalogVerb::DeleteCas(_) => {
-                self.remove_check(&node, &id, effects);
-                return Ok(Vec::new());
-            }
-            CatalogVerb::Set | CatalogVerb::Cas(_) => {}
+            CatalogVerb::Delete | CatalogVerb::DeleteCas(_) => self.remove_check(&node, &id, effects),
+            CatalogVerb::Set | CatalogVerb::Cas(_) => self.put_check(check, effects)?,
         }
-        self.put_check(check, effects)?;
-        let now = self.check(&node, &id);
-        Ok(now.map(|check| TxnResult::Check(check.clone())).into_iter().collect())
+        Ok(self.check(&node, &id).cloned().map(TxnResult::Check).into_iter().collect())
     }
 
     pub(super) fn txn_check_get(&self, check: &Check) -> Outcome<Vec<TxnResult>> {
@@ -108,12 +89,13 @@ impl State {
     }
 }
 
-/// Whether an entry may be written: it was last changed at `index`, or it doesn't exist and `index` is 0.
-fn may_write(old: Option<Stamp>, index: Index) -> bool {
-    old.map_or(0, |stamp| stamp.modified) == index
-}
-
-/// Whether an entry may be deleted: it exists and was last changed at `index`.
-fn may_delete(old: Option<Stamp>, index: Index) -> bool {
-    old.is_some_and(|stamp| stamp.modified == index)
+/// Refuses a conditional verb unless the entry was last changed at its index. To a write, a missing entry has index 0.
+fn check_index(verb: CatalogVerb, old: Option<Stamp>, entry: impl FnOnce() -> String) -> Outcome {
+    let modified = old.map(|stamp| stamp.modified);
+    let action = match verb {
+        CatalogVerb::Cas(index) if modified.unwrap_or(0) != index => "set",
+        CatalogVerb::DeleteCas(index) if modified != Some(index) => "delete",
+        _ => return Ok(()),
+    };
+    Err(format!("failed to {action} {}, index is stale", entry()))
 }
