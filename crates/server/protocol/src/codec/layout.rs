@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_base::Coordinate;
 use quorate_state::*;
 
-use super::wire::{Malformed, Reader, Wire, Writer, put_bytes, tagged, wire_enum, wire_field, wire_struct};
+use super::wire::{Malformed, Reader, Wire, Writer, put_bytes, wire_enum, wire_field, wire_struct};
 
 wire_struct!(Command { now_ms, operation });
 wire_enum!(Operation {
@@ -220,119 +220,40 @@ impl Wire for SessionReference {
     }
 }
 
-/// The tag of a record that belongs to an unfinished restore. It contains a different record, never one of its own
-/// kind.
-const STAGED: u8 = 11;
+wire_enum!(Record {
+    1 = Header(header),
+    2 = Key(key, entry by take_entry),
+    3 = Tombstone(key, index),
+    4 = Node(node),
+    5 = Service(service),
+    6 = Check(check),
+    7 = Session(session),
+    8 = LockDelay(key, until_ms),
+    9 = Mark(topic, index),
+    10 = Staging(id, steps),
+    11 = Staged(record by take_staged),
+    12 = Coordinate(coordinate) since 3,
+    13 = Autopilot(autopilot) since 3,
+    14 = Query(query) since 4,
+    15 = Acl(entry) since 5,
+    16 = AclBootstrap(index) since 5,
+    17 = Document(key, content) since 6,
+    18 = DocumentsChanged(index) since 6,
+    19 = Federation(record) since 7,
+    20 = Config(entry) since 9,
+    21 = ServiceCa(ca) since 9,
+    22 = Migration(migration) since 11,
+    40 = Ca(ca) since 5,
+});
 
-impl Wire for Record {
-    fn put(&self, out: &mut Writer<'_>) {
-        match self {
-            Self::Header(header) => tagged(1, header, out),
-            Self::Key(key, entry) => {
-                tagged(2, key, out);
-                entry.put(out);
-            }
-            Self::Tombstone(key, index) => {
-                tagged(3, key, out);
-                index.put(out);
-            }
-            Self::Node(node) => tagged(4, node, out),
-            Self::Service(service) => tagged(5, service, out),
-            Self::Check(check) => tagged(6, check, out),
-            Self::Session(session) => tagged(7, session, out),
-            Self::LockDelay(key, until_ms) => {
-                tagged(8, key, out);
-                until_ms.put(out);
-            }
-            Self::Mark(topic, index) => {
-                tagged(9, topic, out);
-                index.put(out);
-            }
-            Self::Staging(id, steps) => {
-                tagged(10, id, out);
-                steps.put(out);
-            }
-            Self::Staged(record) => tagged(STAGED, record, out),
-            Self::Coordinate(coordinate) => {
-                out.need(3);
-                tagged(12, coordinate, out);
-            }
-            Self::Autopilot(autopilot) => {
-                out.need(3);
-                tagged(13, autopilot, out);
-            }
-            Self::Ca(ca) => {
-                out.need(5);
-                tagged(40, ca, out);
-            }
-            Self::Query(query) => {
-                out.need(4);
-                tagged(14, query, out);
-            }
-            Self::Acl(entry) => {
-                out.need(5);
-                tagged(15, entry, out);
-            }
-            Self::AclBootstrap(index) => {
-                out.need(5);
-                tagged(16, index, out);
-            }
-            Self::Document(key, content) => {
-                out.need(6);
-                tagged(17, key, out);
-                content.put(out);
-            }
-            Self::Federation(record) => {
-                out.need(7);
-                tagged(19, record, out);
-            }
-            Self::DocumentsChanged(index) => {
-                out.need(6);
-                tagged(18, index, out);
-            }
-            Self::Config(entry) => {
-                out.need(9);
-                tagged(20, entry, out);
-            }
-            Self::ServiceCa(ca) => {
-                out.need(9);
-                tagged(21, ca, out);
-            }
-            Self::Migration(migration) => {
-                out.need(11);
-                tagged(22, migration, out);
-            }
-        }
-    }
+/// Reads the entry of a key, without counting it against the reader's memory limit.
+fn take_entry(from: &mut Reader<'_>) -> Result<Arc<KeyEntry>, Malformed> {
+    KeyEntry::take(from).map(Arc::new)
+}
 
-    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(match from.byte()? {
-            1 => Self::Header(Wire::take(from)?),
-            2 => Self::Key(Wire::take(from)?, Arc::new(Wire::take(from)?)),
-            3 => Self::Tombstone(Wire::take(from)?, Wire::take(from)?),
-            4 => Self::Node(Wire::take(from)?),
-            5 => Self::Service(Wire::take(from)?),
-            6 => Self::Check(Wire::take(from)?),
-            7 => Self::Session(Wire::take(from)?),
-            8 => Self::LockDelay(Wire::take(from)?, Wire::take(from)?),
-            9 => Self::Mark(Wire::take(from)?, Wire::take(from)?),
-            10 => Self::Staging(Wire::take(from)?, Wire::take(from)?),
-            // Checked before descending, so that nested tags can't exhaust the stack.
-            STAGED if from.peek() == Some(STAGED) => return Err(Malformed::Tag(STAGED)),
-            STAGED => Self::Staged(Wire::take(from)?),
-            12 if from.knows(3) => Self::Coordinate(Wire::take(from)?),
-            13 if from.knows(3) => Self::Autopilot(Wire::take(from)?),
-            14 if from.knows(4) => Self::Query(Wire::take(from)?),
-            15 if from.knows(5) => Self::Acl(Wire::take(from)?),
-            16 if from.knows(5) => Self::AclBootstrap(Wire::take(from)?),
-            17 if from.knows(6) => Self::Document(Wire::take(from)?, Wire::take(from)?),
-            18 if from.knows(6) => Self::DocumentsChanged(Wire::take(from)?),
-            19 if from.knows(7) => Self::Federation(Wire::take(from)?),
-            20 if from.knows(9) => Self::Config(Wire::take(from)?),
-            21 if from.knows(9) => Self::ServiceCa(Wire::take(from)?),
-            22 if from.knows(11) => Self::Migration(Wire::take(from)?),
-            40 if from.knows(5) => Self::Ca(Wire::take(from)?),
-            tag => return Err(Malformed::Tag(tag)),
-        })
-    }
+/// Reads the content of a record that belongs to an unfinished restore. That is never a record of the same kind.
+fn take_staged(from: &mut Reader<'_>) -> Result<Box<Record>, Malformed> {
+    const STAGED: u8 = 11;
+    // Checked before descending, so that nested tags can't exhaust the stack.
+    if from.peek() == Some(STAGED) { Err(Malformed::Tag(STAGED)) } else { Wire::take(from) }
 }

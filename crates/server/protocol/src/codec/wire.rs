@@ -494,7 +494,7 @@ macro_rules! wire_struct {
     };
 }
 
-/// One field of a struct.
+/// One field of a struct, or one part of a variant.
 macro_rules! wire_field {
     (put $field:ident $out:ident) => {
         $field.put($out)
@@ -509,17 +509,22 @@ macro_rules! wire_field {
     (take $from:ident) => {
         Wire::take($from)?
     };
+    (take $from:ident by $take:ident) => {
+        $take($from)?
+    };
     (take $from:ident since $since:literal else $absent:expr) => {
         if $from.knows($since) { Wire::take($from)? } else { $absent }
     };
 }
 
 /// An enum: a tag byte for the variant, then its parts in order. A variant that was added later says in which format:
-/// `9 = Name(part) since 2`.
+/// `9 = Name(part) since 2`. A part may name the function that reads it: `Name(part by take_part)`.
 macro_rules! wire_enum {
     ($type:ident {
-        $($tag:literal = $variant:ident $(( $($part:ident),+ ))? $({ $($field:ident),+ })? $(since $since:literal)?),+
-        $(,)?
+        $(
+            $tag:literal = $variant:ident $(( $($part:ident $(by $take:ident)?),+ ))? $({ $($field:ident),+ })?
+            $(since $since:literal)?
+        ),+ $(,)?
     }) => {
         impl Wire for $type {
             fn put(&self, out: &mut Writer<'_>) {
@@ -536,7 +541,7 @@ macro_rules! wire_enum {
             fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
                 match from.byte()? {
                     $($tag $(if from.knows($since))? => {
-                        $($(let $part = Wire::take(from)?;)+)?
+                        $($(let $part = $crate::codec::wire::wire_field!(take from $(by $take)?);)+)?
                         $($(let $field = Wire::take(from)?;)+)?
                         Ok(Self::$variant $(( $($part),+ ))? $({ $($field),+ })?)
                     })+

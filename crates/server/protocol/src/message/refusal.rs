@@ -5,6 +5,7 @@
 
 use quorate_base::account::NoRoom;
 use quorate_consensus::{Outcome, ProposeError};
+use quorate_state::Refusal as StateRefusal;
 
 use super::plain::tagged_since;
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, tagged, wire_enum, wire_field, wire_struct};
@@ -33,8 +34,8 @@ impl Refusal {
 }
 
 /// The state's own reasons are text, too.
-impl From<quorate_state::Refusal> for Refusal {
-    fn from(refusal: quorate_state::Refusal) -> Self {
+impl From<StateRefusal> for Refusal {
+    fn from(refusal: StateRefusal) -> Self {
         Self::from_text(refusal.to_string())
     }
 }
@@ -108,67 +109,22 @@ wire_struct!(TooManyWatches { limit });
 wire_struct!(Busy { limit });
 wire_enum!(Outcome { 1 = Unchanged, 2 = Unknown });
 
-impl Wire for quorate_state::Refusal {
-    fn put(&self, out: &mut Writer<'_>) {
-        match self {
-            Self::InvalidSession(session) => {
-                out.push(1);
-                session.put(out);
-            }
-            Self::Fenced => {
-                out.need(11);
-                out.push(4);
-            }
-            Self::NotPrimary => {
-                out.need(7);
-                out.push(3);
-            }
-            Self::Invalid(reason) => {
-                out.push(2);
-                reason.put(out);
-            }
-        }
-    }
-
-    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(match from.byte()? {
-            1 => Self::InvalidSession(Wire::take(from)?),
-            2 => Self::Invalid(Wire::take(from)?),
-            3 if from.knows(7) => Self::NotPrimary,
-            4 if from.knows(11) => Self::Fenced,
-            tag => return Err(Malformed::Tag(tag)),
-        })
-    }
-}
+wire_enum!(StateRefusal { 1 = InvalidSession(id), 2 = Invalid(reason), 3 = NotPrimary since 7, 4 = Fenced since 11 });
 
 impl Wire for ProposeError {
     fn put(&self, out: &mut Writer<'_>) {
         match self {
-            Self::NotLeader { leader } => {
-                out.push(1);
-                leader.put(out);
-            }
-            Self::Overloaded { limit, unit } => {
-                out.push(if *unit == BYTES { 3 } else { 2 });
-                limit.put(out);
-            }
+            Self::NotLeader { leader } => tagged(1, leader, out),
+            Self::Overloaded { limit, unit } => tagged(if *unit == BYTES { 3 } else { 2 }, limit, out),
             Self::TooLarge { bytes, limit } => {
-                out.push(4);
-                bytes.put(out);
+                tagged(4, bytes, out);
                 limit.put(out);
             }
-            Self::DiskFull { reason } => {
-                out.push(5);
-                reason.put(out);
-            }
+            Self::DiskFull { reason } => tagged(5, reason, out),
             Self::LeadershipLost => out.push(6),
-            Self::Timeout { waited_ms } => {
-                out.push(7);
-                waited_ms.put(out);
-            }
+            Self::Timeout { waited_ms } => tagged(7, waited_ms, out),
             Self::Stopped { reason, outcome } => {
-                out.push(8);
-                reason.put(out);
+                tagged(8, reason, out);
                 outcome.put(out);
             }
         }
