@@ -471,24 +471,30 @@ impl<T: Wire> Wire for Arc<T> {
 /// value in older ones: `name since 2 else String::new()`.
 ///
 /// A `label` is an added text that nothing depends on. A reply to an older node leaves it out instead of failing.
+/// A `hint` is an added field that older formats always leave out. It is read as its default there.
 macro_rules! wire_struct {
     (
         $type:ident { $($field:ident $(since $since:literal else $absent:expr)?),+ $(,)? }
         $(label $label:ident since $added:literal)?
+        $(hint $hint:ident since $hinted:literal)*
     ) => {
         impl Wire for $type {
             fn put(&self, out: &mut Writer<'_>) {
-                let Self { $($field,)+ $($label)? } = self;
+                let Self { $($field,)+ $($label,)? $($hint,)* } = self;
                 $(wire_field!(put $field out $(since $since else $absent)?);)+
                 $(if out.knows($added) || !out.is_reply {
                     wire_field!(put $label out since $added else "");
                 })?
+                $(if out.knows($hinted) {
+                    $hint.put(out);
+                })*
             }
 
             fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
                 $(let $field = wire_field!(take from $(since $since else $absent)?);)+
                 $(let $label = wire_field!(take from since $added else String::new());)?
-                Ok(Self { $($field,)+ $($label)? })
+                $(let $hint = wire_field!(take from since $hinted else Default::default());)*
+                Ok(Self { $($field,)+ $($label,)? $($hint,)* })
             }
         }
     };

@@ -58,46 +58,8 @@ impl Wire for BTreeMap<Arc<str>, String> {
     }
 }
 
-impl Wire for Heartbeat {
-    fn put(&self, out: &mut Writer<'_>) {
-        let Self { has_leader, configured_primary, federation, has_config } = self;
-        has_leader.put(out);
-        configured_primary.put(out);
-        federation.put(out);
-        // An older server couldn't copy them anyway, and its link must stay up.
-        if out.knows(9) {
-            has_config.put(out);
-        }
-    }
+// An older server couldn't copy config entries anyway, and its link must stay up.
+wire_struct!(Heartbeat { has_leader, configured_primary, federation } hint has_config since 9);
 
-    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(Self {
-            has_leader: Wire::take(from)?,
-            configured_primary: Wire::take(from)?,
-            federation: Wire::take(from)?,
-            has_config: from.knows(9) && bool::take(from)?,
-        })
-    }
-}
-
-impl Wire for Execution {
-    fn put(&self, out: &mut Writer<'_>) {
-        let Self { service, peer, dns_ttl, instances, datacenter, failovers } = self;
-        [service, peer, dns_ttl].into_iter().for_each(|text| text.put(out));
-        instances.put(out);
-        // An older client agent gets the instances without learning where they are, which is better than none.
-        if out.knows(7) {
-            datacenter.put(out);
-            failovers.put(out);
-        }
-    }
-
-    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let service = Wire::take(from)?;
-        let peer = Wire::take(from)?;
-        let dns_ttl = Wire::take(from)?;
-        let instances = Wire::take(from)?;
-        let (datacenter, failovers) = if from.knows(7) { Wire::take(from)? } else { (None, 0) };
-        Ok(Self { service, peer, dns_ttl, instances, datacenter, failovers })
-    }
-}
+// An older client agent gets the instances without learning where they are, which is better than none.
+wire_struct!(Execution { service, peer, dns_ttl, instances } hint datacenter since 7 hint failovers since 7);

@@ -36,27 +36,8 @@ wire_enum!(StatusFreshness { 1 = Local, 2 = After(consistency) });
 wire_enum!(Consistency { 1 = Default, 2 = Consistent, 3 = Stale(age_max) });
 wire_struct!(Txn { operations, places, incomplete, unknown_verbs, writes, consistency });
 
-impl Wire for Ask {
-    fn put(&self, out: &mut Writer<'_>) {
-        let Self { query, consistency, wait, near } = self;
-        query.put(out);
-        consistency.put(out);
-        wait.put(out);
-        // In an older format the answer is not sorted, which is better than none.
-        if out.knows(3) {
-            near.put(out);
-        }
-    }
-
-    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(Self {
-            query: Wire::take(from)?,
-            consistency: Wire::take(from)?,
-            wait: Wire::take(from)?,
-            near: if from.knows(3) { Wire::take(from)? } else { None },
-        })
-    }
-}
+// In an older format the answer is not sorted, which is better than none.
+wire_struct!(Ask { query, consistency, wait } hint near since 3);
 
 /// It takes no bytes: a private key never leaves its machine.
 impl Wire for LocalKey {
