@@ -1,6 +1,6 @@
 //! The primitives of the layout, and how structs and enums are built from them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_state::{FORMAT_NEWEST, Format};
@@ -141,7 +141,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The number of items in a B-tree.
-    pub(crate) fn tree_length<T>(&mut self) -> Result<usize, Malformed> {
+    fn tree_length<T>(&mut self) -> Result<usize, Malformed> {
         /// How many items a node of the standard library's trees has room for.
         const NODE_ITEMS: usize = 11;
         let count = self.count()?;
@@ -407,7 +407,18 @@ impl<T: Wire> Wire for Vec<T> {
     }
 }
 
-impl<V: Wire> Wire for BTreeMap<String, V> {
+impl<T: Wire + Ord> Wire for BTreeSet<T> {
+    fn put(&self, out: &mut Writer<'_>) {
+        self.len().put(out);
+        self.iter().for_each(|item| item.put(out));
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        (0..from.tree_length::<T>()?).map(|_| T::take(from)).collect()
+    }
+}
+
+impl<K: Wire + Ord, V: Wire> Wire for BTreeMap<K, V> {
     fn put(&self, out: &mut Writer<'_>) {
         self.len().put(out);
         for (key, value) in self {
@@ -417,7 +428,7 @@ impl<V: Wire> Wire for BTreeMap<String, V> {
     }
 
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        (0..from.tree_length::<(String, V)>()?).map(|_| Ok((String::take(from)?, V::take(from)?))).collect()
+        (0..from.tree_length::<(K, V)>()?).map(|_| Ok((K::take(from)?, V::take(from)?))).collect()
     }
 }
 

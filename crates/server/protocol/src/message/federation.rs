@@ -1,8 +1,5 @@
 //! The layout of requests and replies about several datacenters. They exist since format 7.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use quorate_gossip::KeyReport;
 
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
@@ -47,16 +44,6 @@ wire_struct!(Pull { feed, cursor, wants_tokens, wait });
 wire_struct!(Delta { cursor, lineage, restores, is_full, rules, changes });
 wire_enum!(KeyRequest { 1 = List, 2 = Install(key), 3 = Use(key), 4 = Remove(key) });
 wire_struct!(KeyReport { members, answers, failures, remarks, keys, primary_keys });
-
-impl Wire for BTreeMap<Arc<str>, String> {
-    fn put(&self, out: &mut Writer<'_>) {
-        Vec::from_iter(self.clone()).put(out);
-    }
-
-    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Vec::take(from).map(Self::from_iter)
-    }
-}
 
 // An older server couldn't copy config entries anyway, and its link must stay up.
 wire_struct!(Heartbeat { has_leader, configured_primary, federation } hint has_config since 9);

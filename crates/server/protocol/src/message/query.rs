@@ -1,7 +1,5 @@
 //! The layout of queries and their answers.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::plain::{put_hint, take_hint};
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, put_bytes, wire_enum, wire_field, wire_struct};
 use crate::query::{
@@ -145,24 +143,5 @@ impl Wire for Tags {
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let tags = Vec::<Box<str>>::take(from)?;
         Ok(Self::new(tags.iter().map(|tag| &**tag)))
-    }
-}
-
-impl Wire for BTreeMap<Box<str>, BTreeSet<Box<str>>> {
-    fn put(&self, out: &mut Writer<'_>) {
-        self.len().put(out);
-        for (name, tags) in self {
-            name.put(out);
-            tags.len().put(out);
-            tags.iter().for_each(|tag| tag.put(out));
-        }
-    }
-
-    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let tags = |from: &mut Reader<'_>| -> Result<BTreeSet<_>, _> {
-            (0..from.tree_length::<Box<str>>()?).map(|_| Box::<str>::take(from)).collect()
-        };
-        let count = from.tree_length::<(Box<str>, BTreeSet<Box<str>>)>()?;
-        (0..count).map(|_| Ok((Box::<str>::take(from)?, tags(from)?))).collect()
     }
 }
