@@ -6,6 +6,7 @@ use quorate_filter::HEALTH_SERVICE;
 use quorate_state::fold;
 
 use super::room::Room;
+use super::select::Run;
 use super::{FilterText, Instance, NodeEntries};
 use crate::error::Refusal;
 use crate::selection;
@@ -13,7 +14,7 @@ use crate::selection;
 /// The instances on these nodes that pass a filter, with the checks that affect them. This may take long.
 pub fn instances_on(nodes: &[NodeEntries], filter: &FilterText, datacenter: &str) -> Result<Vec<Instance>, Refusal> {
     let compiled = filter.compile(&HEALTH_SERVICE).map_err(|error| Refusal::Filter(error.to_string()))?;
-    let mut filter = compiled.run();
+    let mut filter = Run::new(compiled.as_ref());
     let mut room = Room::ALL;
     let mut instances = Vec::new();
     for NodeEntries { node, services, checks } in nodes {

@@ -8,7 +8,7 @@ use quorate_filter::{self as schema, Filter, FilterError, OverBudget, Schema};
 use quorate_state::{Check, CheckStatus, Node, NodeCoordinate, PreparedQuery, Reach, Service, Session, State};
 
 use super::room::{Room, TooCostly};
-use super::select::{Compiled, NodeMeta, Run, Tags};
+use super::select::{NodeMeta, Run, Tags};
 use super::summarize::Summarizer;
 use super::{Answer, HealthQuery, Indexed, Instance, NodeEntries, NodeServices, Query, Wanted, node_named};
 use crate::config::Site;
@@ -30,7 +30,7 @@ const TAGS_PER_ENTRY: usize = 8;
 pub struct Evaluator {
     /// The query.
     pub query: Query,
-    filter: Compiled,
+    filter: Option<Filter>,
 }
 
 impl Query {
@@ -163,14 +163,14 @@ impl Evaluator {
     pub fn new(query: Query) -> Result<Self, FilterError> {
         let filter = match query.filter() {
             Some((filter, fields)) => filter.compile(fields)?,
-            None => Compiled::default(),
+            None => None,
         };
         Ok(Self { query, filter })
     }
 
     /// How many bytes the compiled filter takes.
     pub fn weight_bytes(&self) -> usize {
-        self.filter.weight_bytes()
+        self.filter.as_ref().map_or(0, Filter::weight_bytes)
     }
 
     /// Estimates whether finding the answer takes a long time.
@@ -187,7 +187,7 @@ impl Evaluator {
             state,
             datacenter: site.datacenter,
             acl_filter: &acl_filter,
-            filter: self.filter.run(),
+            filter: Run::new(self.filter.as_ref()),
             room: Room::ALL,
             selected: DefaultHasher::new(),
         };
@@ -237,7 +237,8 @@ impl Evaluator {
             }
             Query::Health(query) => evaluation.health(Reach::Direct, query)?,
             Query::Summary(query) => {
-                Answer::Summary(Summarizer { state, datacenter, acl_filter, filter: self.filter.run() }.answer(query)?)
+                let filter = Run::new(self.filter.as_ref());
+                Answer::Summary(Summarizer { state, datacenter, acl_filter, filter }.answer(query)?)
             }
             Query::NodeEntries(node) => evaluation.node_entries(node),
             Query::Session(id) => evaluation.sessions(id.and_then(|id| state.session(id)).into_iter()),

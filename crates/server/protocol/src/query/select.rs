@@ -32,28 +32,9 @@ impl FilterText {
         Filter::may_have_patterns(&self.0)
     }
 
-    /// Compiles the filter for elements of a schema.
-    pub(crate) fn compile(&self, schema: &Schema) -> Result<Compiled, FilterError> {
-        let filter = if self.0.is_empty() { None } else { Some(Filter::parse(&self.0, schema)?) };
-        Ok(Compiled { filter })
-    }
-}
-
-/// A compiled filter.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Compiled {
-    filter: Option<Filter>,
-}
-
-impl Compiled {
-    /// Starts one run over the elements of a list.
-    pub(crate) fn run(&self) -> Run<'_> {
-        Run { filter: self.filter.as_ref(), budget: Budget::default() }
-    }
-
-    /// How many bytes it takes.
-    pub(crate) fn weight_bytes(&self) -> usize {
-        self.filter.as_ref().map_or(0, Filter::weight_bytes)
+    /// Compiles the filter for elements of a schema; `None` if everything passes.
+    pub(crate) fn compile(&self, schema: &Schema) -> Result<Option<Filter>, FilterError> {
+        Ok(if self.0.is_empty() { None } else { Some(Filter::parse(&self.0, schema)?) })
     }
 }
 
@@ -63,7 +44,12 @@ pub(crate) struct Run<'a> {
     budget: Budget,
 }
 
-impl Run<'_> {
+impl<'a> Run<'a> {
+    /// Starts one run over the elements of a list.
+    pub(crate) fn new(filter: Option<&'a Filter>) -> Self {
+        Self { filter, budget: Budget::default() }
+    }
+
     /// Whether everything passes.
     pub(crate) fn is_empty(&self) -> bool {
         self.filter.is_none()
