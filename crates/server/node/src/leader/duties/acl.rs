@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_consensus::BoxFuture;
 use quorate_state::{
     ANONYMOUS_SECRET, ANONYMOUS_TOKEN, AclEntry, AclId, AclOperation, FORMAT_OF_READ_ONLY_POLICY, Format,
     MANAGEMENT_POLICY, Operation, Policy, READ_ONLY_POLICY, Response, State, Token, Topic, built_in_policy_name,
@@ -12,7 +11,7 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 use uuid::Uuid;
 
-use super::{Duty, Leader, RETRY_DELAY, touched};
+use super::{Leader, RETRY_DELAY, touched};
 use crate::acl::{AclConfig, is_far_ahead};
 
 /// The first format that can express ACL entries.
@@ -23,44 +22,34 @@ const FORMAT_POLL: Duration = Duration::from_millis(20);
 const SLEEP_MAX: Duration = Duration::from_mins(1);
 
 /// See the module's description.
-pub(super) struct KeepAcls;
-
-impl Duty for KeepAcls {
-    fn runs_on_standby(&self) -> bool {
-        true
+pub(super) async fn run(leader: Leader) {
+    let Some(config) = leader.acl.config() else { return };
+    while leader.store.published().format() < FORMAT_OF_ACLS {
+        sleep(FORMAT_POLL).await;
     }
-
-    fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let Some(config) = leader.acl.config() else { return };
-            while leader.store.published().format() < FORMAT_OF_ACLS {
-                sleep(FORMAT_POLL).await;
-            }
-            // Once in each term, after each restore, and when this datacenter is removed from its federation.
-            let mut set_up_for = None;
-            loop {
-                let mut tokens = leader.store.watch(&[Topic::Tokens, Topic::Federation]).ok();
-                let is_removed =
-                    leader.store.published().federation().is_some_and(|it| it.has_removed(&leader.local.datacenter));
-                let now = Some((leader.store.published().restored(), is_removed));
-                // A primary that was rebuilt may have taken itself for a secondary at first.
-                if !leader.acl.is_secondary() && leader.store.published().policy(MANAGEMENT_POLICY).is_none() {
-                    set_up_for = None;
-                }
-                // A secondary gets the built-in entries from the primary.
-                if set_up_for != now && (leader.acl.is_secondary() || set_up(&leader, config).await) {
-                    set_up_for = now;
-                }
-                let pause = match set_up_for == now {
-                    true => keep_read_only_policy(&leader).await.min(expire(&leader).await),
-                    false => RETRY_DELAY,
-                };
-                tokio::select! {
-                    () = touched(&mut tokens) => {}
-                    () = sleep(pause) => {}
-                }
-            }
-        })
+    // Once in each term, after each restore, and when this datacenter is removed from its federation.
+    let mut set_up_for = None;
+    loop {
+        let mut tokens = leader.store.watch(&[Topic::Tokens, Topic::Federation]).ok();
+        let is_removed =
+            leader.store.published().federation().is_some_and(|it| it.has_removed(&leader.local.datacenter));
+        let now = Some((leader.store.published().restored(), is_removed));
+        // A primary that was rebuilt may have taken itself for a secondary at first.
+        if !leader.acl.is_secondary() && leader.store.published().policy(MANAGEMENT_POLICY).is_none() {
+            set_up_for = None;
+        }
+        // A secondary gets the built-in entries from the primary.
+        if set_up_for != now && (leader.acl.is_secondary() || set_up(&leader, config).await) {
+            set_up_for = now;
+        }
+        let pause = match set_up_for == now {
+            true => keep_read_only_policy(&leader).await.min(expire(&leader).await),
+            false => RETRY_DELAY,
+        };
+        tokio::select! {
+            () = touched(&mut tokens) => {}
+            () = sleep(pause) => {}
+        }
     }
 }
 

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use quorate_consensus::BoxFuture;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use super::{Duty, Leader};
+use super::Leader;
 use crate::server::NotActivated;
 
 /// The first pause before the members are asked again. Those of a new cluster may still be connecting.
@@ -16,31 +15,21 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Activates the newest automatic format that all members can read, so that the leader writes nothing that one of them
 /// doesn't know.
-pub(super) struct ActivateFormats;
-
-impl Duty for ActivateFormats {
-    fn runs_on_standby(&self) -> bool {
-        true
-    }
-
-    fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let newest = leader.local.format_newest.min(leader.local.format_automatic_max);
-            let wait = leader.server.router.timeouts().leader_wait;
-            let mut pause = PAUSE_MIN;
-            loop {
-                let active = leader.store.published().format();
-                if active >= newest {
-                    return;
-                }
-                match leader.server.activate_format((active + 1, newest), Some(leader.term), wait).await {
-                    Ok(format) => info!(format, "all servers can read this format; it is used from now on"),
-                    Err(NotActivated::TooOld { .. } | NotActivated::Silent { .. } | NotActivated::Joined) => {}
-                    Err(error) => warn!(%error, "activating a newer format failed and will be retried"),
-                }
-                sleep(pause).await;
-                pause = PAUSE_MAX.min(pause * 4);
-            }
-        })
+pub(super) async fn run(leader: Leader) {
+    let newest = leader.local.format_newest.min(leader.local.format_automatic_max);
+    let wait = leader.server.router.timeouts().leader_wait;
+    let mut pause = PAUSE_MIN;
+    loop {
+        let active = leader.store.published().format();
+        if active >= newest {
+            return;
+        }
+        match leader.server.activate_format((active + 1, newest), Some(leader.term), wait).await {
+            Ok(format) => info!(format, "all servers can read this format; it is used from now on"),
+            Err(NotActivated::TooOld { .. } | NotActivated::Silent { .. } | NotActivated::Joined) => {}
+            Err(error) => warn!(%error, "activating a newer format failed and will be retried"),
+        }
+        sleep(pause).await;
+        pause = PAUSE_MAX.min(pause * 4);
     }
 }

@@ -13,7 +13,6 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use quorate_consensus::BoxFuture;
 use quorate_gossip::pool as gossip;
 use quorate_gossip::wire::message::Name;
 use quorate_protocol::tags::check_build;
@@ -24,7 +23,7 @@ use quorate_state::{
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use super::{Duty, Leader, interval, touched};
+use super::{Leader, interval, touched};
 use crate::routing::members::{ACQUAINTED_AFTER, Member, Presence, allows_consul_agents};
 
 /// How often the leader compares everything even if nothing seems to have changed; the same interval as in Consul.
@@ -41,47 +40,41 @@ const ALIVE_OUTPUT: &str = "Agent alive and reachable";
 const FAILED_OUTPUT: &str = "Agent not live or unreachable";
 
 /// Keeps the members' catalog nodes in sync with the pool.
-pub(super) struct FollowMembers;
-
-impl Duty for FollowMembers {
-    fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let Some(gossip) = leader.gossip.as_ref().cloned() else { return };
-            let mut changes = gossip.changes();
-            // No command writes the empty key, so this wakes only when the whole state is replaced, with other nodes in
-            // it. If the watch limit is reached, periodic reconciliation is the fallback.
-            let mut restores = leader.store.watch(&[Topic::Key(Key::from(""))]).ok();
-            let mut regularly = interval(RECONCILE_INTERVAL);
-            let mut seen = HashMap::new();
-            let mut are_some_waiting = false;
-            loop {
-                let strangers_go = tokio::select! {
-                    changed = changes.changed() => {
-                        if changed.is_err() {
-                            return;
-                        }
-                        tokio::time::sleep(COLLECT).await;
-                        changes.borrow_and_update();
-                        false
-                    }
-                    () = tokio::time::sleep(WAITING_RETRY), if are_some_waiting => false,
-                    () = touched(&mut restores) => {
-                        seen.clear();
-                        true
-                    }
-                    _ = regularly.tick() => {
-                        seen.clear();
-                        gossip.now() >= ACQUAINTED_AFTER
-                    }
-                };
-                let started = Instant::now();
-                let members = gossip.members();
-                let count = members.len();
-                follow(&leader, members, &mut seen, strangers_go).await;
-                are_some_waiting = seen.len() < count;
-                leader.store.metrics.reconcile_time.record_duration(started.elapsed());
+pub(super) async fn run(leader: Leader) {
+    let Some(gossip) = leader.gossip.as_ref().cloned() else { return };
+    let mut changes = gossip.changes();
+    // No command writes the empty key, so this wakes only when the whole state is replaced, with other nodes in
+    // it. If the watch limit is reached, periodic reconciliation is the fallback.
+    let mut restores = leader.store.watch(&[Topic::Key(Key::from(""))]).ok();
+    let mut regularly = interval(RECONCILE_INTERVAL);
+    let mut seen = HashMap::new();
+    let mut are_some_waiting = false;
+    loop {
+        let strangers_go = tokio::select! {
+            changed = changes.changed() => {
+                if changed.is_err() {
+                    return;
+                }
+                tokio::time::sleep(COLLECT).await;
+                changes.borrow_and_update();
+                false
             }
-        })
+            () = tokio::time::sleep(WAITING_RETRY), if are_some_waiting => false,
+            () = touched(&mut restores) => {
+                seen.clear();
+                true
+            }
+            _ = regularly.tick() => {
+                seen.clear();
+                gossip.now() >= ACQUAINTED_AFTER
+            }
+        };
+        let started = Instant::now();
+        let members = gossip.members();
+        let count = members.len();
+        follow(&leader, members, &mut seen, strangers_go).await;
+        are_some_waiting = seen.len() < count;
+        leader.store.metrics.reconcile_time.record_duration(started.elapsed());
     }
 }
 

@@ -96,19 +96,35 @@ impl Leader {
     }
 }
 
-/// The duties that every node has.
-fn own_duties(state: &LeaderState) -> Vec<Arc<dyn Duty>> {
-    vec![
-        Arc::new(sessions::EndSessions),
-        Arc::new(tombstones::ForgetTombstones { ttl: state.tombstone_ttl }),
-        Arc::new(registration::StayRegistered),
-        Arc::new(members::FollowMembers),
-        Arc::new(servers::KeepServers),
-        Arc::new(room::LeadWithRoom),
-        Arc::new(restores::EndRestores),
-        Arc::new(acl::KeepAcls),
-        Arc::new(formats::ActivateFormats),
-    ]
+/// A duty that every node has.
+struct OwnDuty {
+    start: fn(Leader) -> BoxFuture<'static, ()>,
+    runs_on_standby: bool,
+}
+
+impl Duty for OwnDuty {
+    fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
+        (self.start)(leader)
+    }
+
+    fn runs_on_standby(&self) -> bool {
+        self.runs_on_standby
+    }
+}
+
+fn own_duties() -> Vec<Arc<dyn Duty>> {
+    let duties = [
+        OwnDuty { start: |leader| Box::pin(sessions::run(leader)), runs_on_standby: false },
+        OwnDuty { start: |leader| Box::pin(tombstones::run(leader)), runs_on_standby: false },
+        OwnDuty { start: |leader| Box::pin(registration::run(leader)), runs_on_standby: false },
+        OwnDuty { start: |leader| Box::pin(members::run(leader)), runs_on_standby: false },
+        OwnDuty { start: |leader| Box::pin(servers::run(leader)), runs_on_standby: true },
+        OwnDuty { start: |leader| Box::pin(room::run(leader)), runs_on_standby: true },
+        OwnDuty { start: |leader| Box::pin(restores::run(leader)), runs_on_standby: true },
+        OwnDuty { start: |leader| Box::pin(acl::run(leader)), runs_on_standby: true },
+        OwnDuty { start: |leader| Box::pin(formats::run(leader)), runs_on_standby: true },
+    ];
+    duties.into_iter().map(|duty| Arc::new(duty) as Arc<dyn Duty>).collect()
 }
 
 /// Follows this server's role, and runs the duties while it leads. Ends when the server does.
@@ -120,7 +136,7 @@ pub(crate) async fn run(
     parked: Arc<Parked>,
     duties: Vec<Arc<dyn Duty>>,
 ) {
-    let duties = [own_duties(&state), duties].concat();
+    let duties = [own_duties(), duties].concat();
     let mut status = server.consensus.status();
     let local = state.local.clone();
     let store = state.store.clone();

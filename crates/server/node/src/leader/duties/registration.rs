@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use quorate_consensus::BoxFuture;
 use quorate_state::{Check, Node, Operation, Registration, Service, Stamp, State, Topic};
 use tracing::{info, warn};
 
-use super::{Duty, Leader, interval, touched};
+use super::{Leader, interval, touched};
 use crate::store::watch::Watch;
 
 /// How often the leader checks its own entry in the catalog even if nothing changed there; the same interval as in
@@ -17,15 +16,7 @@ const RECONCILE_INTERVAL: Duration = Duration::from_secs(60);
 const REPAIR_DELAY: Duration = Duration::from_millis(200);
 
 /// Registers the leader, and does it again whenever part of its entry is lost.
-pub(super) struct StayRegistered;
-
-impl Duty for StayRegistered {
-    fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
-        Box::pin(stay_registered(leader))
-    }
-}
-
-async fn stay_registered(leader: Leader) {
+pub(super) async fn run(leader: Leader) {
     let mut registrations = leader.state.registration.subscribe();
     let mut own_entries = watch_own_entries(&leader);
     // Whether such a change has already scheduled the next check. Further ones don't delay it.

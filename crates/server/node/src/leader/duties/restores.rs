@@ -5,13 +5,12 @@
 
 use std::time::Duration;
 
-use quorate_consensus::BoxFuture;
 use quorate_state::{Operation, RestoreStep};
 use tokio::time::Instant;
 use tracing::{info, warn};
 use uuid::Uuid;
 
-use super::{Duty, Leader, interval};
+use super::{Leader, interval};
 
 /// How long a restore may go without a step: the minute in which its client may send nothing, plus a margin.
 const IDLE_MAX: Duration = Duration::from_secs(90);
@@ -19,19 +18,7 @@ const IDLE_MAX: Duration = Duration::from_secs(90);
 const GRANULARITY: Duration = Duration::from_secs(5);
 
 /// Abandons restores that make no more progress.
-pub(super) struct EndRestores;
-
-impl Duty for EndRestores {
-    fn runs_on_standby(&self) -> bool {
-        true
-    }
-
-    fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
-        Box::pin(end_restores(leader))
-    }
-}
-
-async fn end_restores(leader: Leader) {
+pub(super) async fn run(leader: Leader) {
     let mut round = interval(GRANULARITY);
     // The restore's progress, and when that was first seen.
     let mut seen: Option<((Uuid, u64), Instant)> = None;

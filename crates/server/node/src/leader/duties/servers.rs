@@ -12,14 +12,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_consensus::{BoxFuture, Member, MembershipChange as Change, NodeId};
+use quorate_consensus::{Member, MembershipChange as Change, NodeId};
 use quorate_protocol::{FORMAT_OF_ZONES, Placement, ServerHealth};
 use quorate_state::{Autopilot, Format, Operation, SERVER_SERVICE, State};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
 use super::voters::{self, Condition, Peer, Step};
-use super::{Duty, Leader, interval};
+use super::{Leader, interval};
 use crate::routing::members::{self, Presence, Server};
 
 /// How often the leader looks at the servers.
@@ -32,49 +32,38 @@ const SILENT_AFTER_TIMEOUTS: u32 = 2;
 const STANDBY_LAG_MAX: u64 = 1024;
 
 /// Keeps the membership in line with the pool and the autopilot configuration.
-pub(super) struct KeepServers;
-
-impl Duty for KeepServers {
-    fn runs_on_standby(&self) -> bool {
-        true
-    }
-
-    fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let mut history = History::new();
-            let mut look = interval(LOOK_INTERVAL);
-            let mut too_old = Vec::new();
-            report_unused_zone_tag(&leader);
-            loop {
-                look.tick().await;
-                keep_config(&leader).await;
-                let servers = observe(&leader, &mut history);
-                *leader.state.servers_health() = servers.iter().map(|server| server.health.clone()).collect();
-                let config = autopilot(&leader);
-                let own = leader.local.id;
-                let pool = pool_servers(&leader);
-                // While a format is being activated, nobody joins.
-                let joining = leader.server.joining.try_lock();
-                let active = leader.store.published().format();
-                let format = joining.as_ref().map_or(Format::MAX, |_| active);
-                if joining.is_ok() {
-                    report_too_old(&pool, format, &mut too_old);
-                }
-                let moved = leader.server.router.peers().map(|peers| peers.moved()).unwrap_or_default();
-                if let Some(change) = update(&servers, moved).or_else(|| decide(&config, own, &servers, &pool, format))
-                {
-                    make(&leader, change).await;
-                } else if let Some(step) = next_vote(&config, &servers, active) {
-                    // The successor of a failed voter should not wait.
-                    if take(&leader, step).await && matches!(step, Step::Demote(_)) {
-                        look.reset_after(NEXT_STEP);
-                    }
-                } else {
-                    history.report_failed_voters(&servers);
-                    history.report_voting_replicas(&servers);
-                }
+pub(super) async fn run(leader: Leader) {
+    let mut history = History::new();
+    let mut look = interval(LOOK_INTERVAL);
+    let mut too_old = Vec::new();
+    report_unused_zone_tag(&leader);
+    loop {
+        look.tick().await;
+        keep_config(&leader).await;
+        let servers = observe(&leader, &mut history);
+        *leader.state.servers_health() = servers.iter().map(|server| server.health.clone()).collect();
+        let config = autopilot(&leader);
+        let own = leader.local.id;
+        let pool = pool_servers(&leader);
+        // While a format is being activated, nobody joins.
+        let joining = leader.server.joining.try_lock();
+        let active = leader.store.published().format();
+        let format = joining.as_ref().map_or(Format::MAX, |_| active);
+        if joining.is_ok() {
+            report_too_old(&pool, format, &mut too_old);
+        }
+        let moved = leader.server.router.peers().map(|peers| peers.moved()).unwrap_or_default();
+        if let Some(change) = update(&servers, moved).or_else(|| decide(&config, own, &servers, &pool, format)) {
+            make(&leader, change).await;
+        } else if let Some(step) = next_vote(&config, &servers, active) {
+            // The successor of a failed voter should not wait.
+            if take(&leader, step).await && matches!(step, Step::Demote(_)) {
+                look.reset_after(NEXT_STEP);
             }
-        })
+        } else {
+            history.report_failed_voters(&servers);
+            history.report_voting_replicas(&servers);
+        }
     }
 }
 

@@ -1,22 +1,15 @@
 //! Ends expired sessions.
 
-use quorate_consensus::BoxFuture;
 use quorate_state::{Operation, SessionId};
 use tracing::{info, warn};
 
-use super::{Duty, Leader, RETRY_DELAY};
+use super::{Leader, RETRY_DELAY};
 
 /// Ends sessions whose TTL passed without a renewal.
-pub(super) struct EndSessions;
-
-impl Duty for EndSessions {
-    fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            loop {
-                let due = leader.store.sessions.due().await;
-                end(&leader, due).await;
-            }
-        })
+pub(super) async fn run(leader: Leader) {
+    loop {
+        let due = leader.store.sessions.due().await;
+        end(&leader, due).await;
     }
 }
 

@@ -3,35 +3,26 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use quorate_consensus::BoxFuture;
 use quorate_state::{Index, Operation};
 use tokio::time::Instant;
 use tracing::warn;
 
-use super::{Duty, Leader, interval};
+use super::{Leader, interval};
 
 /// How often tombstones are checked, and so how much longer than their TTL they may live.
 const GRANULARITY: Duration = Duration::from_secs(30);
 
 /// Forgets tombstones after their TTL.
-pub(super) struct ForgetTombstones {
-    pub(super) ttl: Duration,
-}
-
-impl Duty for ForgetTombstones {
-    fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let mut timer = TombstoneTimer::new(self.ttl);
-            let mut round = interval(GRANULARITY);
-            loop {
-                let now = round.tick().await;
-                let Some(index) = timer.due(now, leader.store.published().index()) else { continue };
-                let times = &leader.store.metrics.reap_time;
-                if let Err(error) = leader.propose_timed(&Operation::Reap(index), times).await {
-                    warn!(%error, index, "reaping tombstones failed and will be retried");
-                }
-            }
-        })
+pub(super) async fn run(leader: Leader) {
+    let mut timer = TombstoneTimer::new(leader.state.tombstone_ttl);
+    let mut round = interval(GRANULARITY);
+    loop {
+        let now = round.tick().await;
+        let Some(index) = timer.due(now, leader.store.published().index()) else { continue };
+        let times = &leader.store.metrics.reap_time;
+        if let Err(error) = leader.propose_timed(&Operation::Reap(index), times).await {
+            warn!(%error, index, "reaping tombstones failed and will be retried");
+        }
     }
 }
 
