@@ -16,7 +16,6 @@ mod peers;
 mod sharing;
 pub(crate) mod throttle;
 mod upstream;
-mod waits;
 
 use std::sync::Arc;
 use std::time::Duration;

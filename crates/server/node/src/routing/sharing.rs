@@ -1,13 +1,22 @@
-//! Identical queries share a single request to a server: see [`Waits`].
+//! Coalesces identical blocking queries into a single query to a server.
+//!
+//! The answer is shared, the deadlines are not. An answer is valid only for callers that arrived before the query was
+//! sent: for later callers, it might miss a write that was acknowledged before they arrived. They share one more query
+//! as soon as a change is reported.
 
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, Shared, WeakShared};
+use quorate_base::panics::OrAbort as _;
 use quorate_protocol::{Answered, Ask, Body, Caller, Consistency, Refusal, Request, Wait, Waiting};
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::Router;
-use super::waits::{Answer, Key, Waits};
 
 /// How long a query waits at a server before it is asked again. Matches the longest wait allowed to clients.
 const WAIT_THERE: Duration = Duration::from_mins(10);
@@ -15,37 +24,100 @@ const WAIT_THERE: Duration = Duration::from_mins(10);
 /// How long a query at a Consul server outlasts the caller that sent it, so that it is not sent again for a moment.
 const UPSTREAM_WAIT_MARGIN: Duration = Duration::from_secs(1);
 
+/// The datacenter, the caller and its query. Waits are equal if they wait for the same change.
+type Key = (Box<str>, Caller, Ask);
+
+/// The answer to a query, shared by all its waiters.
+type Answer = Shared<BoxFuture<'static, Result<Answered, Refusal>>>;
+
 /// Sends queries, and each only once at a time.
 pub(crate) struct SharedQueries {
     router: Arc<Router>,
-    waits: Waits,
+    /// The queries in flight to a server. Each has at least one local waiter.
+    sent: Arc<Mutex<HashMap<Key, Sent>>>,
+    /// A sequence number shared by sent queries and arriving callers, which orders them.
+    last: AtomicU64,
+    /// Signals that all waits must end.
+    ends: watch::Sender<()>,
     send: Box<dyn Fn(Request) -> Waiting + Send + Sync>,
+}
+
+/// A query in flight to a server.
+struct Sent {
+    number: u64,
+    answer: WeakShared<BoxFuture<'static, Result<Answered, Refusal>>>,
+}
+
+/// Removes a query from the table when it was answered, or when nobody waits for it any more.
+struct Listed {
+    table: Arc<Mutex<HashMap<Key, Sent>>>,
+    key: Key,
+    number: u64,
+}
+
+impl Drop for Listed {
+    fn drop(&mut self) {
+        let mut table = self.table.lock().or_abort();
+        // By now the same query may have been sent again.
+        if table.get(&self.key).is_some_and(|sent| sent.number == self.number) {
+            table.remove(&self.key);
+        }
+    }
 }
 
 impl SharedQueries {
     pub(crate) fn new(router: Arc<Router>, send: impl Fn(Request) -> Waiting + Send + Sync + 'static) -> Self {
-        Self { router, waits: Waits::default(), send: Box::new(send) }
+        Self {
+            router,
+            sent: Arc::default(),
+            last: AtomicU64::new(0),
+            ends: watch::Sender::new(()),
+            send: Box::new(send),
+        }
     }
 
     /// Ends all waits. Each is answered with the current state.
     pub(crate) fn end_waits(&self) {
-        self.waits.end();
+        self.ends.send_replace(());
     }
 
+    /// The sequence number for a caller that arrives now.
+    fn next(&self) -> u64 {
+        self.last.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// The number and the answer of a query, which is sent unless it is already in flight.
     /// `deadline` is when this caller's wait ends, if it has one.
     fn join(&self, key: &Key, deadline: Option<Instant>) -> (u64, Answer) {
-        self.waits.join(key, || {
-            let (datacenter, caller, mut ask) = key.clone();
-            // An upstream server can't be told that nobody waits any more, so long waits would pile up there.
-            if let (Some(wait), Some(deadline)) = (&mut ask.wait, deadline)
-                && self.router.uses_upstream()
-            {
-                wait.at_most =
-                    WAIT_THERE.min(deadline.saturating_duration_since(Instant::now()) + UPSTREAM_WAIT_MARGIN);
-            }
-            let reply = (self.send)(Request { datacenter, ..Request::by(caller, Body::Ask(ask)) });
-            Box::pin(async move { reply.await?.into_answered() })
-        })
+        let mut table = self.sent.lock().or_abort();
+        if let Some(sent) = table.get(key)
+            && let Some(answer) = sent.answer.upgrade()
+        {
+            return (sent.number, answer);
+        }
+        let number = self.next();
+        let listed = Listed { table: self.sent.clone(), key: key.clone(), number };
+        let reply = (self.send)(self.request(key, deadline));
+        let answer = async move {
+            let _listed = listed;
+            reply.await?.into_answered()
+        };
+        let answer = answer.boxed().shared();
+        if let Some(weak) = answer.downgrade() {
+            table.insert(key.clone(), Sent { number, answer: weak });
+        }
+        (number, answer)
+    }
+
+    fn request(&self, key: &Key, deadline: Option<Instant>) -> Request {
+        let (datacenter, caller, mut ask) = key.clone();
+        // An upstream server can't be told that nobody waits any more, so long waits would pile up there.
+        if let (Some(wait), Some(deadline)) = (&mut ask.wait, deadline)
+            && self.router.uses_upstream()
+        {
+            wait.at_most = WAIT_THERE.min(deadline.saturating_duration_since(Instant::now()) + UPSTREAM_WAIT_MARGIN);
+        }
+        Request { datacenter, ..Request::by(caller, Body::Ask(ask)) }
     }
 
     /// Waits for an answer that is newer than the one that the caller has seen, or until the wait times out. `ask` has
@@ -57,9 +129,9 @@ impl SharedQueries {
         ask: Ask,
         wait: Wait,
     ) -> Result<Answered, Refusal> {
-        let came = self.waits.next();
+        let came = self.next();
         let deadline = Instant::now() + wait.at_most;
-        let mut ends = self.waits.ends();
+        let mut ends = self.ends.subscribe();
         let key = (datacenter, caller, Ask { wait: Some(Wait { at_most: WAIT_THERE, ..wait }), ..ask });
         let mut has_new_permissions = false;
         let news = loop {
@@ -91,7 +163,7 @@ impl SharedQueries {
 
     /// This datacenter's answer as it is now, for a query without a wait.
     pub(crate) async fn current(&self, caller: Caller, ask: Ask) -> Result<Answered, Refusal> {
-        self.latest(("".into(), caller, ask), self.waits.next()).await
+        self.latest(("".into(), caller, ask), self.next()).await
     }
 
     /// An answer that is valid for a caller that arrived at sequence number `came`.
