@@ -272,12 +272,10 @@ impl Needs<'_> {
 
     /// Outside a transaction, even a verb that only reads goes through the log, and so needs write permission.
     fn key(&self, KeyOperation { key, verb }: &KeyOperation) -> Decision {
-        let key = key.as_bytes();
         if *verb == KeyVerb::DeleteTree {
-            let is_allowed = self.permissions.allows_all_under(Resource::Key, Write, key);
-            return if is_allowed { Ok(()) } else { Err(self.permissions.lacks(Resource::Key, Write, key)) };
+            return all_keys(self.permissions, Write, key);
         }
-        self.permissions.require(Resource::Key, Write, key)
+        self.permissions.require(Resource::Key, Write, key.as_bytes())
     }
 
     fn session(&self, id: SessionId) -> Decision {

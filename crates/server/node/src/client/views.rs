@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
 use quorate_base::panics::OrAbort as _;
-use quorate_protocol::{Answer, FilterText, HealthQuery, Indexed, NodeMeta, Permissions, Query, Tags};
+use quorate_protocol::{Answer, FilterText, HealthQuery, Indexed, Permissions, Query};
 use quorate_state::{Changes, Index, Record, State, Topic, fold};
 use tokio::sync::Notify;
 
@@ -54,16 +54,7 @@ impl Subject {
 
     /// The queries whose answers fully describe the subject.
     pub(crate) fn queries(&self) -> Vec<Query> {
-        let health = |service: &str| {
-            Box::new(HealthQuery {
-                service: service.into(),
-                tags: Tags::default(),
-                only_passing: false,
-                is_imported: false,
-                meta: NodeMeta::default(),
-                filter: FilterText::default(),
-            })
-        };
+        let health = |service: &str| Box::new(HealthQuery { service: service.into(), ..HealthQuery::default() });
         match self {
             Self::Service(service) => vec![Query::Health(health(service))],
             Self::Mesh(service) => vec![Query::MeshHealth(health(service))],
@@ -191,15 +182,10 @@ impl Use {
     }
 }
 
+#[derive(Clone)]
 struct View {
     part: Arc<Part>,
     used: Arc<Use>,
-}
-
-impl Clone for View {
-    fn clone(&self) -> Self {
-        Self { part: self.part.clone(), used: self.used.clone() }
-    }
 }
 
 /// All views at one moment.
@@ -220,6 +206,12 @@ impl Known {
             view.used.is_recent.store(true, Ordering::Relaxed);
         }
         Some(&view.part)
+    }
+
+    fn insert(&mut self, view_key: &ViewKey, view: View) {
+        self.entries += view.part.entries;
+        self.index = self.index.max(view.part.index);
+        self.views.insert(view_key.clone(), view);
     }
 
     fn remove(&mut self, view_key: &ViewKey) {
@@ -298,14 +290,6 @@ impl Views {
         let result = change(&mut known);
         watches.publish(&Changes::of(view_key.subject.topics()), || self.known.store(Arc::new(known)));
         result
-    }
-}
-
-impl Known {
-    fn insert(&mut self, view_key: &ViewKey, view: View) {
-        self.entries += view.part.entries;
-        self.index = self.index.max(view.part.index);
-        self.views.insert(view_key.clone(), view);
     }
 }
 

@@ -1,11 +1,12 @@
 //! Commits operations. Only the leader can.
 
-use quorate_consensus::{Command as Proposal, NodeId, Role};
+use quorate_consensus::{Command as Proposal, Role};
 use quorate_protocol::codec::NeedsNewerFormat;
 use quorate_protocol::{ProposeError, ReadError, codec};
 use quorate_state::{Command, Operation, Refusal, Response};
 use tokio::time::Instant;
 
+use super::leadership::leader_of;
 use super::{NotActivated, Server};
 use crate::routing::{LeaderWait, next_try};
 use crate::store::clocks::Clocks;
@@ -140,9 +141,8 @@ impl Server {
                 return Ok(Timestamp { term: status.term, now_ms: 0 });
             }
             if status.role != Role::Leader {
-                let leader = status.leader.filter(|leader| *leader != status.id);
-                let known = |id: NodeId| Some((id, status.members.members.get(&id)?.clone()));
-                return Err(ProposeError::NotLeader { leader: leader.and_then(known) });
+                let leader = leader_of(&status).filter(|(id, _)| *id != status.id);
+                return Err(ProposeError::NotLeader { leader });
             }
             status.term
         };

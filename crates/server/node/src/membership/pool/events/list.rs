@@ -33,9 +33,11 @@ fn index_of(id: Uuid) -> u64 {
 }
 
 /// The events seen.
+#[derive(Default)]
 pub(crate) struct Events {
     seen: Mutex<Seen>,
-    pub(crate) news: watch::Sender<EventSignal>,
+    /// Wakes requests that are waiting for events. The value counts how often all waits were ended.
+    pub(crate) news: watch::Sender<u64>,
     receiver: OnceLock<Arc<dyn EventReceiver>>,
     /// Events from the pool, buffered until there is a receiver.
     arriving: Mutex<Option<quorate_gossip::Events>>,
@@ -48,22 +50,10 @@ struct Seen {
     listed: VecDeque<Event>,
 }
 
-/// Wakes requests that are waiting for events.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct EventSignal {
-    /// How often all waits were ended.
-    pub(crate) nudges: u64,
-}
-
 impl Events {
     /// `arriving` is the pool's event stream.
     pub(crate) fn new(arriving: Option<quorate_gossip::Events>) -> Self {
-        Self {
-            seen: Mutex::default(),
-            news: watch::Sender::new(EventSignal::default()),
-            receiver: OnceLock::new(),
-            arriving: Mutex::new(arriving),
-        }
+        Self { arriving: Mutex::new(arriving), ..Self::default() }
     }
 
     /// Registers the receiver for all events and returns the pool's event stream. `None` if a receiver is already set,
@@ -127,7 +117,7 @@ impl Events {
 
     /// Ends all waits.
     pub(crate) fn nudge_all(&self) {
-        self.news.send_modify(|news| news.nudges += 1);
+        self.news.send_modify(|nudges| *nudges += 1);
     }
 }
 

@@ -130,13 +130,13 @@ impl Pool {
         let _permit = self.parked.take_permit(client)?;
         let deadline = Instant::now() + wait.at_most;
         let mut news = self.events.news.subscribe();
-        let nudges = news.borrow_and_update().nudges;
+        let nudges = *news.borrow_and_update();
         // No command writes the empty key, so only the replacement of the whole state triggers that topic.
         let topics = self.acl.permissions(caller).await?.topics().chain([Topic::Key(Key::from(""))]);
         let mut restores = self.store.watch(&topics.collect::<Vec<_>>())?;
         loop {
             // The signal is cleared first, so that an event from a different thread is in the list or sets it again.
-            let is_nudged = news.borrow_and_update().nudges != nudges;
+            let is_nudged = *news.borrow_and_update() != nudges;
             let list = self.events.list(&ask.name, &self.acl.permissions(caller).await?);
             if list.index != wait.seen || is_nudged {
                 return Ok(list);
