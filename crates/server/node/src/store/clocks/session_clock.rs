@@ -134,8 +134,9 @@ impl SessionClock {
 
 #[cfg(test)]
 mod tests {
-    use quorate_state::{Command, Node, Operation, Registration, SessionBehavior, Stamp};
+    use quorate_state::{Command, Node, Operation, Registration};
 
+    use super::super::session_timers;
     use super::*;
 
     /// More sessions than fit in one chunk.
@@ -146,19 +147,7 @@ mod tests {
     }
 
     fn session(number: u128) -> Session {
-        Session {
-            id: id(number),
-            name: String::new(),
-            node: "n1".into(),
-            lock_delay_ns: 0,
-            behavior: SessionBehavior::Release,
-            ttl: "10s".into(),
-            ttl_ms: 10_000,
-            node_checks: None,
-            checks: Vec::new(),
-            service_checks: None,
-            stamp: Stamp::default(),
-        }
+        Session { node: "n1".into(), ttl: "10s".into(), ..session_timers::tests::session(number, 10_000) }
     }
 
     /// Applies operations and publishes the state, as the node does.

@@ -84,11 +84,11 @@ impl SessionTimers {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use quorate_state::{SessionBehavior, Stamp};
 
-    fn session(number: u128, ttl_ms: u64) -> Session {
+    pub(crate) fn session(number: u128, ttl_ms: u64) -> Session {
         Session {
             id: SessionId::new(uuid::Uuid::from_u128(number)).unwrap(),
             name: String::new(),
