@@ -9,10 +9,11 @@ use quorate_base::Host;
 use quorate_base::metrics::Registry;
 use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcReply, Transport, TransportError};
 use quorate_protocol::{
-    Answer, Answered, Ask, Body, Caller, Consistency, Evaluator, Freshness, Permissions, Query, Reply, Wait, message,
+    Answer, Answered, Ask, Body, Caller, Consistency, Evaluator, Freshness, Permissions, Query, Refusal, Reply, Wait,
+    message,
 };
 use quorate_state::{Changes, Command, FORMAT_NEWEST, Format, Node, Operation, Registration, Service, State};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio::time::sleep;
 
 use crate::client::{Client, Subject, VIEWS_MAX, ViewKey};
@@ -89,8 +90,10 @@ impl Peers for ToState {
         &self,
         _: NodeId,
         _: &Member,
+        _: u8,
         _: Bytes,
-    ) -> BoxFuture<'static, Result<(Bytes, mpsc::Receiver<Bytes>), TransportError>> {
+        _: Duration,
+    ) -> BoxFuture<'static, Result<Result<Reply, Refusal>, TransportError>> {
         unreachable!("no archives are asked for")
     }
 

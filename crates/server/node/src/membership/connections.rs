@@ -12,14 +12,13 @@ use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcReply, Transport, Tra
 use quorate_peer::{Call, CallError, Endpoint, Outcome, Target};
 use quorate_protocol::{Refusal, Reply};
 use quorate_state::{FORMAT_FIRST, FORMAT_NEWEST, Format};
-use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::addresses::Addresses;
 use super::choice::Choice;
-use crate::routing::calls::{CONSENSUS, EXTENSION, REQUEST, fetch_archive};
+use crate::routing::calls::{CONSENSUS, EXTENSION, REQUEST};
 use crate::routing::members::{Presence, Servers, distinct};
-use crate::routing::pages;
+use crate::routing::streams;
 use crate::routing::{Fault, Peers, Upstream};
 
 /// How long an overdue server may stay silent before its connection is dropped. Longer than a busy machine's stalls.
@@ -151,20 +150,7 @@ impl Peers for Connections {
         &self,
         to: NodeId,
         member: &Member,
-        request: Bytes,
-    ) -> BoxFuture<'static, Result<(Bytes, mpsc::Receiver<Bytes>), TransportError>> {
-        let host = self.host.clone();
-        let endpoint = self.endpoint.clone();
-        let target = self.target(to, &member.address);
-        Box::pin(
-            async move { fetch_archive(&host, &endpoint, &target, request).await.map_err(|error| failure(&error)) },
-        )
-    }
-
-    fn pull(
-        &self,
-        to: NodeId,
-        member: &Member,
+        kind: u8,
         request: Bytes,
         silence_max: Duration,
     ) -> BoxFuture<'static, Result<Result<Reply, Refusal>, TransportError>> {
@@ -172,7 +158,7 @@ impl Peers for Connections {
         let endpoint = self.endpoint.clone();
         let target = self.target(to, &member.address);
         Box::pin(async move {
-            pages::fetch(&host, &endpoint, &target, request, silence_max).await.map_err(|error| failure(&error))
+            streams::fetch(&host, &endpoint, &target, kind, request, silence_max).await.map_err(|error| failure(&error))
         })
     }
 

@@ -9,7 +9,7 @@ use quorate_protocol::{Body, Caller, FederationReply, FederationRequest, Refusal
 use quorate_state::{FORMAT_OF_MESH, Feed, Format};
 
 use super::Node;
-use crate::routing::calls::is_paged;
+use crate::routing::calls::{PAGES, stream_kind};
 use crate::routing::throttle::Source;
 
 /// Who sent an encoded request.
@@ -39,7 +39,9 @@ async fn serve_from(node: &Arc<Node>, request: Request, from: Asker) -> Result<R
 /// Answers an encoded pull. Also returns the format for its pages.
 pub(crate) async fn serve_pull(node: &Arc<Node>, request: &[u8], from: Asker) -> (Result<Reply, Refusal>, Format) {
     match read_request(request, from) {
-        Ok((request, format)) if is_paged(&request.body) => (serve_from(node, request, from).await, format),
+        Ok((request, format)) if stream_kind(&request.body) == Some(PAGES) => {
+            (serve_from(node, request, from).await, format)
+        }
         Ok((_, format)) => (Err(Refusal::Other("only a pull is answered in pages".to_owned())), format),
         Err(refusal) => (Err(refusal), quorate_state::FORMAT_FIRST),
     }

@@ -20,7 +20,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::{
     Delivery, Fault, LATE, LeaderWait, Peers, Router, SendError, Target, Upstream, is_from_lost_server, next_try,
 };
-use crate::routing::calls::is_paged;
+use crate::routing::calls::stream_kind;
 
 /// Upgrades a stale read to default consistency. A server forwards it only because its own state is too old, and the
 /// receiver's may be older still.
@@ -229,11 +229,8 @@ impl Forwarded {
         if let Some(upstream) = self.router.upstream() {
             return self.send_upstream(upstream, server).await;
         }
-        if let Body::Save(_) = &self.request.body {
-            return self.router.fetch(server, &self.request).await;
-        }
-        if is_paged(&self.request.body) {
-            return self.router.pull(server, &self.request).await;
+        if let Some(kind) = stream_kind(&self.request.body) {
+            return self.router.fetch(server, kind, &self.request).await;
         }
         if let Some(wait) = self.wait().copied() {
             return self.router.send(server, &self.request, wait.at_most + self.router.timeouts.request).await;
@@ -349,21 +346,12 @@ impl Router {
         })
     }
 
-    /// Forwards a request for an archive, whose pieces follow the answer.
-    async fn fetch(&self, from: &Target, request: &Request) -> Result<Reply, Failure> {
+    /// Sends a request whose answer is a stream of this kind.
+    async fn fetch(&self, from: &Target, kind: u8, request: &Request) -> Result<Reply, Failure> {
         let started = Instant::now();
         let (peers, bytes) = self.encode(request)?;
-        let fetched = peers.fetch(from.0, &from.1, bytes).await;
-        let (head, pieces) = fetched.map_err(|error| Failure::of(&error, false, started))?;
-        decode(&self.local.host, head).await.and_then(|reply| reply.with_pieces(pieces)).map_err(Failure::answered)
-    }
-
-    /// Sends a pull, whose answer comes in pages.
-    async fn pull(&self, from: &Target, request: &Request) -> Result<Reply, Failure> {
-        let started = Instant::now();
-        let (peers, bytes) = self.encode(request)?;
-        let pulled = peers.pull(from.0, &from.1, bytes, self.timeouts.request).await;
-        pulled.map_err(|error| Failure::of(&error, false, started))?.map_err(Failure::answered)
+        let fetched = peers.fetch(from.0, &from.1, kind, bytes, self.timeouts.request).await;
+        fetched.map_err(|error| Failure::of(&error, false, started))?.map_err(Failure::answered)
     }
 
     /// The encoded request, and the transport to send it over.

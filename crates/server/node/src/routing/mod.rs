@@ -14,6 +14,7 @@ pub(crate) mod members;
 pub(crate) mod pages;
 mod peers;
 mod sharing;
+pub(crate) mod streams;
 pub(crate) mod throttle;
 mod upstream;
 

@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use bytes::{Buf as _, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use quorate_base::Host;
 use quorate_peer::{Call, CallError, CallStream, Endpoint, Outcome, Target};
 use quorate_protocol::message::{self, MESSAGE_BYTES_MAX};
@@ -15,7 +15,7 @@ use quorate_protocol::{Delta, FederationReply, Refusal, Reply, bytes_of};
 use quorate_state::{Change, Format};
 use tokio::time::{Instant, timeout};
 
-use crate::routing::calls::{PAGES, REQUEST, with_length};
+use crate::routing::calls::{PAGES, REQUEST, broken, take_reply, with_length};
 use crate::routing::decode;
 
 /// Roughly how many bytes go into a page or a log entry: few enough to let other work through in between.
@@ -142,15 +142,8 @@ impl PageReader {
     /// The next encoded page; `None` after the last.
     async fn next(&mut self) -> Result<Option<Bytes>, CallError> {
         loop {
-            if let Some((length, rest)) = self.arrived.split_first_chunk() {
-                let length = u32::from_le_bytes(*length) as usize;
-                if length > MESSAGE_BYTES_MAX {
-                    return Err(broken("a page is too long"));
-                }
-                if rest.len() >= length {
-                    self.arrived.advance(size_of::<u32>());
-                    return Ok(Some(self.arrived.split_to(length).freeze()));
-                }
+            if let Some(page) = take_reply(&mut self.arrived, MESSAGE_BYTES_MAX, "a page")? {
+                return Ok(Some(page));
             }
             match timeout(self.silence_max, self.stream.next()).await.map_err(|_| timed_out())?? {
                 Some(piece) => self.arrived.extend_from_slice(&piece),
@@ -163,10 +156,6 @@ impl PageReader {
 
 fn timed_out() -> CallError {
     CallError::TimedOut { outcome: Outcome::Unknown }
-}
-
-fn broken(reason: &str) -> CallError {
-    CallError::Lost { reason: reason.to_owned(), outcome: Outcome::Unknown }
 }
 
 #[cfg(test)]

@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_consensus::{BoxFuture, Member, NodeId, TransportError};
-use quorate_protocol::{Refusal, Reply, message};
+use quorate_protocol::{Refusal, Reply};
 use quorate_state::Format;
-use tokio::sync::mpsc;
 
 use super::upstream::Upstream;
 
@@ -38,27 +37,16 @@ pub trait Peers: Send + Sync + 'static {
         at_most: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>>;
 
-    /// Sends a request whose answer is an archive: first the encoded reply, then the pieces of the archive.
+    /// Sends a request whose answer is a stream of this kind: an archive, or the pages of a pull. Before a page, the
+    /// server may be silent for `silence_max`.
     fn fetch(
         &self,
         to: NodeId,
         member: &Member,
-        request: Bytes,
-    ) -> BoxFuture<'static, Result<(Bytes, mpsc::Receiver<Bytes>), TransportError>>;
-
-    /// Sends a pull, whose answer may be longer than a message. The server may be silent for `silence_max`.
-    fn pull(
-        &self,
-        to: NodeId,
-        member: &Member,
+        kind: u8,
         request: Bytes,
         silence_max: Duration,
-    ) -> BoxFuture<'static, Result<Result<Reply, Refusal>, TransportError>> {
-        let answer = self.ask(to, member, request, silence_max);
-        Box::pin(async move {
-            message::decode_reply(&answer.await?).map_err(|error| TransportError::Failed(error.to_string()))
-        })
-    }
+    ) -> BoxFuture<'static, Result<Result<Reply, Refusal>, TransportError>>;
 
     /// A server for a client agent to ask. The choice is sticky as long as that server responds.
     fn server(&self) -> Option<(NodeId, Member)>;

@@ -15,9 +15,9 @@ use tokio::time::{Instant, sleep_until};
 
 use super::remote::Remote;
 use super::{Link, REQUESTS_MAX, WAITS_MAX};
-use crate::routing::calls::{REQUEST, fetch_archive, is_paged};
+use crate::routing::calls::{REQUEST, stream_kind};
 use crate::routing::members::Member;
-use crate::routing::pages;
+use crate::routing::streams;
 use crate::routing::{LeaderWait, SendError, decode, next_try};
 
 /// How long a query waits behind an adapter at a time. It can't be cancelled, so long waits would pile up there.
@@ -162,12 +162,9 @@ impl Link {
             Ok(bytes) => bytes,
             Err(error) => return Ok(Err(error.into())),
         };
-        if let Body::Save(_) = request.body {
-            let (head, pieces) = Box::pin(fetch_archive(host, &self.endpoint, target, bytes)).await?;
-            return Ok(decode(host, head).await.and_then(|reply| reply.with_pieces(pieces)));
-        }
-        if is_paged(&request.body) {
-            return Box::pin(pages::fetch(host, &self.endpoint, target, bytes, self.context.timeouts.request)).await;
+        if let Some(kind) = stream_kind(&request.body) {
+            let silence_max = self.context.timeouts.request;
+            return Box::pin(streams::fetch(host, &self.endpoint, target, kind, bytes, silence_max)).await;
         }
         let answer =
             self.endpoint.call(target, Call { kind: REQUEST, is_urgent: false, deadline, request: bytes }).await?;
