@@ -24,6 +24,7 @@ mod probe;
 mod scan;
 mod text;
 
+use quorate_base::quote::quote;
 use serde::de::DeserializeOwned;
 
 /// Parses the first JSON value in `body`.
@@ -50,7 +51,7 @@ impl Error {
     }
 
     fn no_such_field(key: &str) -> Self {
-        Self { message: format!("json: unknown field {}", quoted(key)), unknown_field: Some(key.to_owned()) }
+        Self { message: format!("json: unknown field {}", quote(key)), unknown_field: Some(key.to_owned()) }
     }
 }
 
@@ -65,35 +66,6 @@ impl std::error::Error for Error {}
 impl serde::de::Error for Error {
     fn custom<T: std::fmt::Display>(message: T) -> Self {
         Self::new(message.to_string())
-    }
-}
-
-/// A string in double quotes, as Go's `%q` writes it.
-fn quoted(text: &str) -> String {
-    let mut quoted = String::with_capacity(text.len() + 2);
-    quoted.push('"');
-    for c in text.chars() {
-        push_quoted(&mut quoted, c);
-    }
-    quoted.push('"');
-    quoted
-}
-
-/// Appends one character of a quoted string.
-fn push_quoted(quoted: &mut String, c: char) {
-    match c {
-        '"' => quoted.push_str("\\\""),
-        '\\' => quoted.push_str("\\\\"),
-        '\x07' => quoted.push_str("\\a"),
-        '\x08' => quoted.push_str("\\b"),
-        '\x0c' => quoted.push_str("\\f"),
-        '\n' => quoted.push_str("\\n"),
-        '\r' => quoted.push_str("\\r"),
-        '\t' => quoted.push_str("\\t"),
-        '\x0b' => quoted.push_str("\\v"),
-        '\0'..='\x1f' | '\x7f' => quoted.push_str(&format!("\\x{:02x}", c as u32)),
-        '\u{80}'..='\u{a0}' | '\u{ad}' => quoted.push_str(&format!("\\u{:04x}", c as u32)),
-        _ => quoted.push(c),
     }
 }
 

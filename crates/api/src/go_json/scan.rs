@@ -1,6 +1,8 @@
 //! Finds the end of the first JSON value, and reports syntax errors in Go's words.
 
-use super::{Error, push_quoted};
+use quorate_base::quote::push_escaped;
+
+use super::Error;
 
 /// How deeply lists and objects may be nested. No body in the API needs more than eight levels. Go allows 10,000, which
 /// is too much for a recursive parser.
@@ -205,8 +207,7 @@ impl Scanner<'_> {
         let mut message = "invalid character '".to_owned();
         match self.body.get(self.at).copied().unwrap_or(b' ') {
             b'\'' => message.push_str("\\'"),
-            b'"' => message.push('"'),
-            byte => push_quoted(&mut message, byte as char),
+            byte => push_escaped(&mut message, byte as char, "\""),
         }
         message.push_str("' ");
         message.push_str(context);

@@ -22,6 +22,7 @@ pub mod network;
 pub mod panics;
 pub mod percent;
 pub mod printable;
+pub mod quote;
 mod split_mix;
 pub mod task;
 pub mod text_file;

@@ -1,9 +1,11 @@
 //! Converts an [`Expression`] to a [`Predicate`] for a [`Schema`], or reports why it does not fit.
 
+use quorate_base::quote::quote;
+
 use crate::error::FilterError;
 use crate::expression::{Comparison, Expression, Test};
 use crate::go_regex::{self, Pattern};
-use crate::go_text::{parse_bool, parse_int, quoted};
+use crate::go_text::{parse_bool, parse_int};
 use crate::predicate::{PlaceTest, Predicate, Step};
 use crate::schema::{Field, Kind, Schema};
 
@@ -86,16 +88,16 @@ impl Compiler<'_> {
     fn place_test(&mut self, comparison: &Comparison, kind: &Kind) -> Result<PlaceTest, String> {
         let not_converted = |value: &[u8], why: String| {
             let selector = quoted_selector(&comparison.selector);
-            format!("Failed to coerce value {} for selector {selector}: {why}", quoted(value))
+            format!("Failed to coerce value {} for selector {selector}: {why}", quote(value))
         };
         match (&comparison.test, kind) {
             (Test::Equal(value), Kind::String) => Ok(PlaceTest::EqualText(value.clone())),
             (Test::Equal(value), Kind::Int) => parse_int(value)
                 .map(PlaceTest::EqualInt)
-                .map_err(|why| not_converted(value, format!("strconv.ParseInt: parsing {}: {why}", quoted(value)))),
+                .map_err(|why| not_converted(value, format!("strconv.ParseInt: parsing {}: {why}", quote(value)))),
             (Test::Equal(value), Kind::Bool) => parse_bool(value)
                 .map(PlaceTest::EqualBool)
-                .map_err(|why| not_converted(value, format!("strconv.ParseBool: parsing {}: {why}", quoted(value)))),
+                .map_err(|why| not_converted(value, format!("strconv.ParseBool: parsing {}: {why}", quote(value)))),
             (Test::Contains(value), Kind::String) => Ok(PlaceTest::HoldsText(value.clone())),
             (Test::Contains(value), Kind::Strings) => Ok(PlaceTest::HasItem(value.clone())),
             (Test::Contains(value), Kind::Map(_)) => Ok(PlaceTest::HasKey(value.clone())),
@@ -115,7 +117,7 @@ impl Compiler<'_> {
             return Err(format!("Number of regular expressions exceeds the limit ({PATTERNS_MAX})"));
         }
         let pattern = go_regex::compile(pattern, COMPILED_BYTES_MAX.saturating_sub(self.compiled_bytes))
-            .map_err(|why| format!("Failed to compile regular expression {}: {why}", quoted(pattern)))?;
+            .map_err(|why| format!("Failed to compile regular expression {}: {why}", quote(pattern)))?;
         self.compiled_bytes += pattern.compiled_bytes;
         self.weight_bytes += pattern.weight_bytes();
         Ok(pattern)
@@ -131,5 +133,5 @@ fn enter_field(fields: &'static [Field], name: &[u8], path: &mut Vec<Step>) -> O
 
 /// A selector as error texts show it: its parts joined by dots, however they were written.
 fn quoted_selector(parts: &[Vec<u8>]) -> String {
-    quoted(&parts.join(&b'.'))
+    quote(parts.join(&b'.'))
 }

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use crate::go_text::quote;
+use quorate_base::quote::quote_with;
 
 /// A filter expression.
 ///
@@ -79,7 +79,7 @@ fn is_identifier(part: &[u8]) -> bool {
 
 /// A string literal. In this grammar, a quoted string can't contain its own quotation mark, not even escaped.
 fn literal(bytes: &[u8]) -> String {
-    quote(bytes, "\\x22")
+    quote_with(bytes, "\\x22")
 }
 
 impl fmt::Display for Expression {

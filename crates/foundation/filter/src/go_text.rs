@@ -1,61 +1,4 @@
-//! Go's conventions for text, where clients can see them: quoting in error texts, string literals, numbers and
-//! booleans.
-
-use std::fmt::Write as _;
-
-/// Go's `%q`: the text in double quotes, with unprintable characters escaped.
-pub fn quoted(bytes: &[u8]) -> String {
-    quote(bytes, "\\\"")
-}
-
-/// Like [`quoted`], but `quote_mark` replaces a double quote in the text.
-pub(crate) fn quote(bytes: &[u8], quote_mark: &str) -> String {
-    let mut quoted = String::with_capacity(bytes.len() + 2);
-    quoted.push('"');
-    for chunk in bytes.utf8_chunks() {
-        for character in chunk.valid().chars() {
-            push_escaped(&mut quoted, character, quote_mark);
-        }
-        for byte in chunk.invalid() {
-            let _ = write!(quoted, "\\x{byte:02x}");
-        }
-    }
-    quoted.push('"');
-    quoted
-}
-
-fn push_escaped(quoted: &mut String, character: char, quote_mark: &str) {
-    let code = u32::from(character);
-    let _ = match character {
-        '"' => quoted.write_str(quote_mark),
-        '\\' => quoted.write_str("\\\\"),
-        '\x07' => quoted.write_str("\\a"),
-        '\x08' => quoted.write_str("\\b"),
-        '\x0c' => quoted.write_str("\\f"),
-        '\n' => quoted.write_str("\\n"),
-        '\r' => quoted.write_str("\\r"),
-        '\t' => quoted.write_str("\\t"),
-        '\x0b' => quoted.write_str("\\v"),
-        _ if is_printable(character) => quoted.write_char(character),
-        _ if code < 0x80 => write!(quoted, "\\x{code:02x}"),
-        _ if code < 0x1_0000 => write!(quoted, "\\u{code:04x}"),
-        _ => write!(quoted, "\\U{code:08x}"),
-    };
-}
-
-/// Whether Go prints the character as it is: letters, marks, numbers, punctuation, symbols and the ASCII space. Those
-/// are the ones that `escape_debug` leaves alone after another character (at the start it also escapes combining
-/// marks).
-pub fn is_printable(character: char) -> bool {
-    match character {
-        ' '..='~' => true,
-        _ => {
-            let mut buffer = [b'a', 0, 0, 0, 0];
-            let length = 1 + character.encode_utf8(&mut buffer[1..]).len();
-            std::str::from_utf8(&buffer[..length]).is_ok_and(|pair| pair.escape_debug().nth(1) == Some(character))
-        }
-    }
-}
+//! Go's conventions for text, where clients can see them: string literals, numbers and booleans.
 
 /// The contents of a double-quoted Go string literal; `None` if Go reports a syntax error.
 pub(crate) fn unquote(inner: &str) -> Option<Vec<u8>> {
@@ -180,16 +123,6 @@ fn parse_magnitude(text: &str) -> Result<u64, ConversionError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn quotes_as_go_does() {
-        assert_eq!(quoted(b"a \"b\"\\\n\x00\x7f"), r#""a \"b\"\\\n\x00\x7f""#);
-        assert_eq!(
-            quoted("é\u{301}\u{a0}\u{200b}\u{e0001}\u{fffd}".as_bytes()),
-            "\"é\u{301}\\u00a0\\u200b\\U000e0001\u{fffd}\""
-        );
-        assert_eq!(quoted(b"a\xff\xc3"), r#""a\xff\xc3""#);
-    }
 
     #[test]
     fn unquotes_as_go_does() {

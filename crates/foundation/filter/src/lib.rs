@@ -23,7 +23,7 @@ mod endpoints;
 mod error;
 mod expression;
 mod go_regex;
-pub mod go_text;
+mod go_text;
 mod grammar;
 mod predicate;
 mod schema;

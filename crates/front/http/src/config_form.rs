@@ -5,7 +5,7 @@ use quorate_mesh::{Entry, Outcome};
 use serde_json::value::RawValue;
 
 use crate::encode;
-use crate::go::go_quoted;
+use crate::go::quote;
 use crate::reply::{Refused, Reply};
 
 /// Says that an entry does less here than it would with Envoy.
@@ -33,7 +33,7 @@ impl ConfigForm {
             Outcome::Missing if self == Self::Entry => {
                 let key = encode::text_of(key);
                 let (kind, name) = key.split_once('/').unwrap_or_default();
-                Err(Refused::not_found(format!("Config entry not found for {} / {}", go_quoted(kind), go_quoted(name))))
+                Err(Refused::not_found(format!("Config entry not found for {} / {}", quote(kind), quote(name))))
             }
             Outcome::Missing => Err(Refused::not_found("Intention not found")),
             Outcome::Denied => Err(Refused::forbidden("Permission denied")),

@@ -1,8 +1,10 @@
 //! Values as Go's standard library parses and formats them. Clients know its error messages.
 
+pub(crate) use quorate_base::quote::quote;
+
 /// Parses an unsigned number like Go's `strconv.ParseUint` in base 10, with the same errors.
 pub(crate) fn parse_unsigned(text: &str) -> Result<u64, String> {
-    let error = |what: &str| format!("strconv.ParseUint: parsing {}: {what}", go_quoted(text));
+    let error = |what: &str| format!("strconv.ParseUint: parsing {}: {what}", quote(text));
     if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(error("invalid syntax"));
     }
@@ -11,7 +13,7 @@ pub(crate) fn parse_unsigned(text: &str) -> Result<u64, String> {
 
 /// Parses a number that may have a sign like Go's `strconv.Atoi`, with the same errors.
 pub(crate) fn parse_signed(text: &str) -> Result<i64, String> {
-    let error = |what: &str| format!("strconv.Atoi: parsing {}: {what}", go_quoted(text));
+    let error = |what: &str| format!("strconv.Atoi: parsing {}: {what}", quote(text));
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(error("invalid syntax"));
@@ -37,11 +39,6 @@ pub(crate) fn float(number: f64) -> String {
     let text = format!("{number:e}");
     // Go writes the sign of every exponent.
     if text.contains("e-") { text } else { text.replace('e', "e+") }
-}
-
-/// A string in quotes, as Go's `%q` writes it.
-pub(crate) fn go_quoted(text: &str) -> String {
-    quorate_filter::go_text::quoted(text.as_bytes())
 }
 
 #[cfg(test)]
@@ -84,10 +81,5 @@ mod tests {
         ] {
             assert_eq!(float(number), text);
         }
-    }
-
-    #[test]
-    fn strings_are_quoted_as_in_go() {
-        assert_eq!(go_quoted("a\"\\\n\u{1}é\u{200b}\u{7f}"), r#""a\"\\\n\x01é\u200b\x7f""#);
     }
 }

@@ -7,7 +7,7 @@ use hyper::header::CACHE_CONTROL;
 use quorate_base::duration::GoDuration;
 use quorate_protocol::Consistency;
 
-use crate::go::{go_quoted, parse_unsigned};
+use crate::go::{parse_unsigned, quote};
 use crate::query::Parameters;
 use crate::reply::Refused;
 
@@ -51,7 +51,7 @@ impl Options {
         let mut stale_max: Option<Duration> = None;
         if let Some(text) = &value(parameters, "max_stale") {
             let age = GoDuration::parse(text)
-                .map_err(|_| Refused::bad_request(format!("Invalid max_stale value {}", go_quoted(text))))?;
+                .map_err(|_| Refused::bad_request(format!("Invalid max_stale value {}", quote(text.as_bytes()))))?;
             stale_max = (age > GoDuration(0)).then(|| age.to_std());
         }
         let conflict = "Cannot specify ?stale with ?consistent, conflicting semantics.";

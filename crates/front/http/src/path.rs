@@ -11,7 +11,7 @@ pub(crate) fn is_printable(path: &[u8]) -> bool {
     if path.iter().all(|byte| matches!(byte, b' '..=b'~')) {
         return true;
     }
-    path.utf8_chunks().flat_map(|chunk| chunk.valid().chars()).all(quorate_filter::go_text::is_printable)
+    path.utf8_chunks().flat_map(|chunk| chunk.valid().chars()).all(quorate_base::quote::is_printable)
 }
 
 /// The clean form of a raw path that is not clean: without empty, `.` and `..` parts, but with its trailing slash.

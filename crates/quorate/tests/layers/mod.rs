@@ -24,7 +24,7 @@ const FOR_ALL: &str = "json";
 /// What each crate may depend on, from the bottom up. Dependencies of tests do not count.
 const CRATES: &[(&str, &[&str])] = &[
     ("base", &[]),
-    ("filter", &[]),
+    ("filter", &["base"]),
     ("grpc", &[]),
     ("hcl", &[]),
     ("json", &[]),

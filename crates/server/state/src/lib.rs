@@ -17,7 +17,6 @@ mod command;
 mod effects;
 mod marks;
 mod query;
-mod quote;
 mod record;
 mod records;
 mod response;
@@ -30,7 +29,7 @@ pub use apply::{
     QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, TXN_ANSWER_BYTES_MAX, validate_meta, validate_query, validate_tags,
 };
 pub use command::*;
-pub use quote::quote;
+pub use quorate_base::quote::quote;
 pub use record::*;
 pub use records::StateBuilder;
 pub use response::*;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::quote::quote;
+use crate::quote;
 use crate::{AclEntry, Check, Key, KeyEntry, Node, Service, SessionId};
 
 /// The answer to a command.

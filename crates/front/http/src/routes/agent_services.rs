@@ -33,12 +33,11 @@ impl From<AgentError> for Refused {
         let text = match &error {
             AgentError::UnknownService(id) => format!(
                 "Unknown service ID {}. Ensure that the service ID is passed, not the service name.",
-                go::go_quoted(id)
+                go::quote(id)
             ),
-            AgentError::UnknownCheck(id) => format!(
-                "Unknown check ID {}. Ensure that the check ID is passed, not the check name.",
-                go::go_quoted(id)
-            ),
+            AgentError::UnknownCheck(id) => {
+                format!("Unknown check ID {}. Ensure that the check ID is passed, not the check name.", go::quote(id))
+            }
             other => other.to_string(),
         };
         match error {
@@ -185,7 +184,7 @@ fn enabled(call: &Call) -> Result<bool, Refused> {
     }
     let value = parameters.first("enable");
     go::parse_bool(&value)
-        .ok_or_else(|| Refused::bad_request(format!("Invalid value for enable: {}", go::go_quoted(&value))))
+        .ok_or_else(|| Refused::bad_request(format!("Invalid value for enable: {}", go::quote(&*value))))
 }
 
 pub(super) async fn maintenance(call: Call) -> Result<Outcome, Refused> {

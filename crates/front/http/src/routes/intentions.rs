@@ -9,7 +9,7 @@ use super::config::{is_done, query, write};
 use crate::ask::Ask;
 use crate::call::{Call, DECODE_FAILED};
 use crate::config_form::ConfigForm;
-use crate::go::go_quoted;
+use crate::go::quote;
 use crate::reply::{self, Outcome, Refused};
 
 pub(super) const GET: Action = Action::Ask(|call| get(call, by_id(call)?));
@@ -48,7 +48,7 @@ pub(super) async fn check(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let query = ConfigQuery::Check { source: end(&call, "source")?, destination: end(&call, "destination")? };
     if let Some(other) = call.parameters.all("source-type").find(|it| it != "consul") {
-        return Err(Refused::internal(format!("unsupported SourceType: {}", go_quoted(&other))));
+        return Err(Refused::internal(format!("unsupported SourceType: {}", quote(&*other))));
     }
     let answered = call.read(query.into()).await?;
     let json = answered.content().json()?;
@@ -128,7 +128,7 @@ fn service(parameter: &str, text: &str) -> Result<String, Refused> {
     } else {
         return Ok(name.into());
     };
-    Err(Refused::internal(format!("{parameter} {} is invalid: {problem}", go_quoted(text))))
+    Err(Refused::internal(format!("{parameter} {} is invalid: {problem}", quote(text))))
 }
 
 /// A parameter that must be given once.

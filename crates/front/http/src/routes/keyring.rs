@@ -68,7 +68,7 @@ fn is_local_only(call: &Call, is_list: bool) -> Result<bool, Refused> {
     match is_wanted {
         None => Err(Refused::bad_request(format!(
             "Error parsing local-only: strconv.ParseBool: parsing {}: invalid syntax",
-            go::go_quoted(&text)
+            go::quote(&*text)
         ))),
         Some(true) if !is_list => {
             Err(Refused::bad_request("Invalid use of local-only: local-only can only be set for list requests"))

@@ -98,7 +98,7 @@ pub(super) async fn execute(call: Call) -> Result<Outcome, Refused> {
 /// The id that the path ends with.
 fn id(call: &Call) -> Result<Uuid, Refused> {
     let text = call.rest_text();
-    let malformed = || format!("failed prepared query lookup: {} is not a UUID", go::go_quoted(&text));
+    let malformed = || format!("failed prepared query lookup: {} is not a UUID", go::quote(&*text));
     parse_id(&text).ok_or_else(|| Refused::internal(malformed()))
 }
 
@@ -120,7 +120,7 @@ fn only_mesh(call: &Call) -> Result<bool, Refused> {
     match &*call.parameters.first("connect") {
         "" => Ok(false),
         text => go::parse_bool(text).ok_or_else(|| {
-            let reason = format!("strconv.ParseBool: parsing {}: invalid syntax", go::go_quoted(text));
+            let reason = format!("strconv.ParseBool: parsing {}: invalid syntax", go::quote(text));
             Refused::internal(format!("Error parsing 'connect' value: {reason}"))
         }),
     }

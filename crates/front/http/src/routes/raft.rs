@@ -81,7 +81,7 @@ async fn server(call: &Call, name: &str, wanted: &str) -> Result<Server, Refused
         return Err(Refusal::denied_without_reason().into());
     }
     status.servers.into_iter().find(is_it).ok_or_else(|| {
-        Refused::internal(format!("{name} {} was not found in the Raft configuration", go::go_quoted(wanted)))
+        Refused::internal(format!("{name} {} was not found in the Raft configuration", go::quote(wanted)))
     })
 }
 

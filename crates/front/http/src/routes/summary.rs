@@ -8,7 +8,7 @@ use super::narrowing::{self, Instances};
 use super::{Action, HandlerFuture, mesh};
 use crate::ask::{Ask, answer};
 use crate::call::Call;
-use crate::go::go_quoted;
+use crate::go::quote;
 use crate::options::Options;
 use crate::render::{Form, SummaryForm};
 use crate::reply::{Outcome, Refused};
@@ -88,7 +88,7 @@ fn ask_topology(call: &Call) -> Result<Ask, Refused> {
     }
     match &*call.parameters.first("kind") {
         "" | "ingress-gateway" => Ok(ask(SummaryQuery::Links(service), options, SummaryForm::Topology)),
-        kind => Err(Refused::bad_request(format!("Unsupported service kind {}", go_quoted(kind)))),
+        kind => Err(Refused::bad_request(format!("Unsupported service kind {}", quote(kind)))),
     }
 }
 

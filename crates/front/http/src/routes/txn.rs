@@ -14,7 +14,7 @@ use serde::{Serialize, Serializer};
 use super::registration;
 use crate::call::Call;
 use crate::encode;
-use crate::go::go_quoted;
+use crate::go::quote;
 use crate::reply::{self, Outcome, Refused, Reply};
 use crate::settings::Terms;
 use crate::views;
@@ -151,7 +151,7 @@ fn convert(wanted: Vec<api::TxnOperation>, terms: &Terms) -> Result<Txn, Refused
             let most = terms.kv_value_bytes_max;
             let length = kv.value.as_ref().map_or(0, |value| value.0.len());
             if length > most {
-                let key = go_quoted(&kv.key);
+                let key = quote(&kv.key);
                 return Err(Refused::too_large(format!("Value for key {key} is too large ({length} > {most} bytes)")));
             }
             let verb = key_verb(&kv);

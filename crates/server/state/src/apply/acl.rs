@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use crate::apply::Outcome;
 use crate::effects::Effects;
-use crate::quote::quote;
+use crate::quote;
 use crate::{
     ANONYMOUS_TOKEN, AclEntry, AclId, AclOperation, BindingRule, EXPIRED_TOKENS_MAX, FORMAT_OF_READ_ONLY_POLICY,
     Grants, Index, Link, MANAGEMENT_POLICY, Policy, Refusal, Response, Revocation, SecretDigest, Stamp, State, Token,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::apply::{FORMAT_OF_BOUNDS, Outcome};
 use crate::effects::Effects;
-use crate::quote::quote;
+use crate::quote;
 use crate::tables::fold;
 use crate::topic::NodeChange;
 use crate::{CheckStatus, MEMBERSHIP_CHECK, Node, Service, Stamp, State, Topic};

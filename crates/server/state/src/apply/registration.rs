@@ -2,7 +2,7 @@
 
 use crate::apply::Outcome;
 use crate::effects::Effects;
-use crate::quote::quote;
+use crate::quote;
 use crate::tables::fold;
 use crate::{Check, Deregistration, Node, Registration, Service, State};
 

@@ -14,7 +14,7 @@ use crate::apply::keys::MISSING_KEY;
 use crate::apply::registration::{prepare_check, prepare_service, validate_node};
 use crate::apply::{FORMAT_OF_BOUNDS, Outcome};
 use crate::effects::Effects;
-use crate::quote::quote;
+use crate::quote;
 use crate::{
     CatalogVerb, Format, Key, KeyEntry, KeyOperation, KeyVerb, SessionReference, Stamp, State, TxnError, TxnOperation,
     TxnResult, ValueShown,

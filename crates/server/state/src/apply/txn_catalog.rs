@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::apply::Outcome;
 use crate::effects::Effects;
-use crate::quote::quote;
+use crate::quote;
 use crate::{CatalogVerb, Check, Node, Service, Stamp, State, TxnResult};
 
 impl State {

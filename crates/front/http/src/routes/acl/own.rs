@@ -55,7 +55,7 @@ pub(crate) async fn authorize(mut call: Call) -> Result<Outcome, Refused> {
 fn allows(permissions: &Permissions, request: &api::AuthorizationRequest) -> Result<bool, String> {
     let api::AuthorizationRequest { resource: word, segment, access } = request;
     let resource = Resource::from_word(word);
-    let resource = resource.ok_or_else(|| format!("Invalid ACL resource requested: {}", go::go_quoted(word)))?;
+    let resource = resource.ok_or_else(|| format!("Invalid ACL resource requested: {}", go::quote(word)))?;
     permissions
         .allows_word(resource, access, segment)
         .ok_or_else(|| format!("Invalid access level for {word} resource: {access}"))
@@ -139,7 +139,7 @@ pub(crate) async fn agent_token(mut call: Call) -> Result<Outcome, Refused> {
     let sent: api::AgentToken = call.take_decoded(DECODE_FAILED).await?;
     let word = call.rest_text();
     let purpose =
-        purpose(&word).ok_or_else(|| Refused::not_found(format!("Token {} is unknown", go::go_quoted(&word))))?;
+        purpose(&word).ok_or_else(|| Refused::not_found(format!("Token {} is unknown", go::quote(&*word))))?;
     match call.server.local.as_ref().and_then(|local| local.hooks.set_token.as_ref()) {
         Some(set_token) => set_token(purpose, (&*sent.token).into()).await.map_err(Refused::internal)?,
         None => call.server.node.acl().tokens().set(purpose, &sent.token),
