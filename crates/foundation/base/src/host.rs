@@ -95,6 +95,15 @@ impl Host {
     /// Runs `work`, which would otherwise block the runtime's thread, on a different one. Work that nobody waits for
     /// any more is not started. `None` if the process is ending. A panic in it counts as one of the caller.
     pub async fn offload<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+        let result = self.offload_erased(Box::new(|| Box::new(work()))).await.ok()?;
+        Some(*panics::resume(result).downcast().expect("the work returns a T"))
+    }
+
+    /// Has no type parameters, so that the channel and the handling of panics are compiled only once.
+    fn offload_erased(
+        &self,
+        work: Box<dyn FnOnce() -> Erased + Send>,
+    ) -> oneshot::Receiver<Result<Erased, panics::Panicked>> {
         let work = panics::inherit(work);
         let (sender, receiver) = oneshot::channel();
         self.tasks.spawn_blocking(Box::new(move || {
@@ -102,9 +111,11 @@ impl Host {
                 let _ = sender.send(work());
             }
         }));
-        receiver.await.ok().map(panics::resume)
+        receiver
     }
 }
+
+type Erased = Box<dyn std::any::Any + Send>;
 
 /// The machine's clock.
 #[derive(Clone, Copy, Debug, Default)]

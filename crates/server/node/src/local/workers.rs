@@ -41,9 +41,17 @@ impl Workers {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> BoxFuture<'_, Result<T, Refusal>> {
         Box::pin(async move {
+            let permit = self.admit().await?;
+            self.host.offload(permit.during(work)).await.ok_or_else(Refusal::stopping)
+        })
+    }
+
+    /// Boxed, so that it is not compiled again for each kind of work.
+    fn admit(&self) -> BoxFuture<'_, Result<Permit, Refusal>> {
+        Box::pin(async {
             let permit = self.permits.take().await?;
             self.account.check_room()?;
-            self.host.offload(permit.during(work)).await.ok_or_else(Refusal::stopping)
+            Ok(permit)
         })
     }
 
