@@ -87,6 +87,10 @@ fn an_import_takes_a_token_for_each_end() {
     old.0.tell(&["kv", "put", "-token", SECRET, "a", "1"], b"");
     let (code, _, errors) = new.0.outcome(&["import", "-token", SECRET, old.0.address()]);
     assert!(code == Some(1) && errors.contains("403"), "{errors}");
+    let mut import = Command::new(QUORATE);
+    import.args(["import", "-http-addr", new.0.address(), old.0.address()]).env("CONSUL_HTTP_TOKEN", SECRET);
+    let errors = String::from_utf8(import.output().unwrap().stderr).unwrap();
+    assert!(errors.contains("403") && errors.contains(new.0.address()), "the variable is for the old end: {errors}");
     let summary = new.0.tell(&["import", "-token", SECRET, "-to-token", SECRET, old.0.address()], b"");
     assert!(summary.contains("ACL tokens: 2") && summary.contains("only with `snapshot save`"), "{summary}");
     assert_eq!(new.0.tell(&["kv", "get", "-token", SECRET, "a"], b""), "1\n");
@@ -96,6 +100,7 @@ fn an_import_takes_a_token_for_each_end() {
 fn answer(agent: &TcpListener, answer: &Value) -> (String, Value) {
     let mut stream = BufReader::new(agent.accept().unwrap().0);
     let head: Vec<String> = stream.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+    assert!(!head.concat().contains("expired-token"), "{head:?}");
     #[expect(clippy::disallowed_methods, reason = "the body is our own, and the connection stays open after it")]
     let body = serde_json::Deserializer::from_reader(&mut stream).into_iter().next().unwrap().unwrap();
     write!(stream.get_mut(), "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{answer}").unwrap();
@@ -111,6 +116,7 @@ fn a_login_with_a_browser_ends_with_a_secret_in_a_file() {
     let mut command = Command::new(QUORATE);
     command.args(["login", "-method=sso", "-type=oidc", "-meta=a=b", "-token-sink-file", &sink]);
     command.args(["-oidc-callback-listen-addr", &callback, "-http-addr", &agent.local_addr().unwrap().to_string()]);
+    command.env("CONSUL_HTTP_TOKEN", "expired-token");
     // With an empty path, no real browser opens.
     let mut login = command.env("PATH", "").stderr(Stdio::piped()).spawn().unwrap();
     let mut errors = BufReader::new(login.stderr.take().unwrap());

@@ -106,6 +106,8 @@ fn resolve(
     tenant: Option<&TenantFlags>,
     environment: impl Fn(&str) -> Option<String>,
 ) -> Result<(Vec<Address>, ClientSettings, TlsSettings), String> {
+    let is_ignored = |name: &str| flags.ignores_token_variables && name.starts_with("CONSUL_HTTP_TOKEN");
+    let environment = |name: &str| environment(name).filter(|_| !is_ignored(name));
     let given = |flag: Option<&String>, name: &str| given(flag, name, &environment);
     let text = given(flags.http_addr.as_ref(), "CONSUL_HTTP_ADDR").unwrap_or_default();
     let listed = text.split(',').map(str::trim).filter(|address| !address.is_empty());

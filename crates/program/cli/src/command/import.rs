@@ -61,6 +61,7 @@ fn old_flags(flags: &mut ImportFlags, url: String) -> HttpFlags {
         http_addr: Some(url),
         token: flags.token.take(),
         token_file: flags.token_file.take(),
+        ignores_token_variables: false,
         datacenter: flags.datacenter.take(),
         stale: None,
         tls: flags.tls.clone(),
@@ -71,8 +72,9 @@ fn old_flags(flags: &mut ImportFlags, url: String) -> HttpFlags {
 fn new_flags(flags: &ImportFlags) -> HttpFlags {
     HttpFlags {
         http_addr: flags.http_addr.clone(),
-        token: Some(flags.to_token.clone().unwrap_or_default()),
-        token_file: Some(flags.to_token_file.clone().unwrap_or_default()),
+        token: flags.to_token.clone(),
+        token_file: flags.to_token_file.clone(),
+        ignores_token_variables: true,
         datacenter: None,
         stale: None,
         tls: flags.tls.clone(),

@@ -26,7 +26,9 @@ pub(super) async fn login(mut flags: LoginFlags) -> Result<(), Failure> {
         return Err(Failure::new(NO_AWS));
     }
     // The token of an earlier login may have expired, and its file may not exist yet.
-    (flags.agent.http.token, flags.agent.http.token_file) = (Some(String::new()), Some(String::new()));
+    flags.agent.http.token = None;
+    flags.agent.http.token_file = None;
+    flags.agent.http.ignores_token_variables = true;
     let routes = Routes::of(&flags.agent).await?;
     let token = match flags.r#type.as_str() {
         "oidc" => oidc::login(&routes, &flags).await?,

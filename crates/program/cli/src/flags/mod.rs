@@ -292,6 +292,9 @@ pub(crate) struct HttpFlags {
     /// A file that contains the ACL token; default CONSUL_HTTP_TOKEN_FILE.
     #[arg(long, value_name = "FILE")]
     pub(crate) token_file: Option<String>,
+    /// Set by commands for which the environment's token is the wrong one.
+    #[arg(skip)]
+    pub(crate) ignores_token_variables: bool,
     /// The datacenter to query; default the agent's.
     #[arg(long)]
     pub(crate) datacenter: Option<String>,
