@@ -72,8 +72,7 @@ impl ClusterPorts {
                 let is_set = if address == gossip { is_gossip_set } else { is_server_set };
                 // Without its ports, a new server would form a second cluster beside the one that it should join.
                 let is_new = !has_log(host, directory).unwrap_or(false);
-                let must_join =
-                    is_new && !(settings.cluster.start_join.is_empty() && settings.cluster.retry_join.is_empty());
+                let must_join = is_new && settings.cluster.joins_others();
                 if must_join || is_set && error.kind() != io::ErrorKind::AddrNotAvailable {
                     // The node's start fails on it, and says so.
                     return plain(true);

@@ -82,8 +82,10 @@ fn a_new_server_that_should_join_others_needs_its_ports() {
     let _taken = TcpListener::bind("127.0.11.25:8301").unwrap();
     let scratch = Scratch::new("should-join");
     let data = format!("-data-dir={}", scratch.path("data"));
-    let flags = ["-server", "-bootstrap-expect=1", "-bind=127.0.11.25", "-retry-join=127.0.11.26", &data];
-    assert!(refusal(&flags).contains("127.0.11.25:8301"));
+    for join in ["-retry-join=127.0.11.26", "-retry-join=provider=k8s kubeconfig=/dev/null"] {
+        let flags = ["-server", "-bootstrap-expect=1", "-bind=127.0.11.25", join, &data];
+        assert!(refusal(&flags).contains("127.0.11.25:8301"));
+    }
 }
 
 #[test]

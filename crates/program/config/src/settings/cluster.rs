@@ -67,8 +67,12 @@ pub enum PortsNeeded {
 impl ClusterSettings {
     /// Whether this is a server configured to be one of several.
     pub(super) fn has_other_servers(&self) -> bool {
-        let joins = !self.start_join.is_empty() || !self.retry_join.is_empty() || !self.clouds.is_empty();
-        self.is_server && (self.servers_expected != 1 || joins)
+        self.is_server && (self.servers_expected != 1 || self.joins_others())
+    }
+
+    /// Whether it is told of members to join, by address or through a cloud.
+    pub fn joins_others(&self) -> bool {
+        !self.start_join.is_empty() || !self.retry_join.is_empty() || !self.clouds.is_empty()
     }
 }
 
