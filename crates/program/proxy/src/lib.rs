@@ -6,7 +6,7 @@
 //! **Invariant:** no byte of an application reaches a peer, and no peer reaches an application, before the peer's chain
 //! and SPIFFE ID are verified. An inbound connection also needs the agent's permission, which is never cached.
 //!
-//! **Invariant:** tLS sessions are resumed only with Quorate's proxies, because Consul's checks no intention on a
+//! **Invariant:** TLS sessions are resumed only with Quorate's proxies, because Consul's checks no intention on a
 //! resumed one.
 
 mod agent;

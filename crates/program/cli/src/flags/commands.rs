@@ -223,7 +223,7 @@ pub(crate) struct KeyringFlags {
     /// List the keys that encrypt.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) list_primary: Option<bool>,
-    /// With -list: makes no difference, since datacenters are not connected yet.
+    /// With -list: ask only the local datacenter.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) local_only: Option<bool>,
     /// How many other members pass on each answer, in case that the direct way fails; at most 5.
