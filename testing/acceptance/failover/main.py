@@ -26,6 +26,7 @@ import partitions  # noqa: F401
 import pitfalls  # noqa: F401
 import random_faults  # noqa: F401
 import rebuilds  # noqa: F401
+import reconnects  # noqa: F401
 import reports  # noqa: F401
 import restarts  # noqa: F401
 import routes  # noqa: F401
@@ -44,7 +45,7 @@ LOG_LINES_SHOWN = 40
 # What each change is tested with on MySQL: one scenario for each thing that differs from MariaDB.
 CORE = [
     "appliers-stopped", "semi-sync-takeovers", "pool-without-proxy", "old-primary-restored", "primary-cut-off",
-    "rebuild-by-command",
+    "rebuild-by-command", "death-after-reconnect",
 ]  # fmt: skip
 
 

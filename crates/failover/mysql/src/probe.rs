@@ -36,6 +36,8 @@ pub(crate) struct Kept {
     was_held: bool,
     /// What had been committed at the last probe that wrote.
     progress: String,
+    /// How many semi-synchronous replicas the last probe has found.
+    acknowledgers: u32,
     labels: Labels,
     pub(crate) details: Details,
     beats: Beats,
@@ -220,11 +222,28 @@ impl Probe<'_> {
             answers.members = connection.query(dialect::MEMBERS).await?;
         }
         let mut instance = answers.instance(naming, replica_search)?;
+        instance.semi_sync.clients = self.live_acknowledgers(connection, instance.semi_sync.clients).await?;
         let ours = self.settings.replication_account.as_ref().map(|account| account.user.as_str());
         for channel in &mut instance.channels {
             channel.has_our_account = Some(answers.channel_row(&channel.name).get("source_user")) == ours;
         }
         Ok((answers, instance))
+    }
+
+    /// Corrects the server's count of semi-synchronous replicas. MySQL counts one that has reconnected twice, until its
+    /// old thread has ended. If that were a primary's last answer, a failover would wait for a replica that doesn't exist.
+    async fn live_acknowledgers(&self, connection: &mut Connection, mut count: u32) -> Result<u32, Failure> {
+        let before = self.kept().acknowledgers;
+        if count > before {
+            let list = connection.query(dialect::SESSIONS).await?;
+            let ending = sessions(&list).filter(|session| session.is_ending_sender()).count() as u32;
+            // A thread may have ended before the list was made.
+            let status = connection.query(dialect::STATUS).await?.transposed();
+            let recount = status.first().number("rpl_semi_sync_source_clients").unwrap_or(count);
+            count = count.saturating_sub(ending).min(recount).max(before);
+        }
+        self.kept().acknowledgers = count;
+        Ok(count)
     }
 
     /// Says what became of the last heartbeat write, and starts the next.
