@@ -12,6 +12,7 @@
 //!   when another is promoted.
 //! - `published`: what is published changes only to the server that was last promoted.
 //! - `progress`: once only the primary is still broken, a different one is published.
+//! - `changes`: a change of the registry whose caller gives up does not make the next one fail.
 //! - `writers`: once all is mended, all recoveries end, only the published server is writable, and each server that has
 //!   nothing of its own has caught up with it.
 
@@ -28,8 +29,8 @@ use quorate_base::metrics::Registry;
 use quorate_failover::{CallHandler, Controller, Failover, Lease, Settings};
 use quorate_protocol::{BoxFuture, Caller, Consistency};
 use quorate_state::{FORMAT_NEWEST, Index};
-use quorate_topology::{ClusterFilter, Kind, Policy, PromotionRule, Request, Thread};
-use tokio::time::{Instant, sleep};
+use quorate_topology::{AuditEntry, ClusterFilter, Kind, Policy, PromotionRule, Request, Thread};
+use tokio::time::{Instant, sleep, timeout};
 
 use self::model::{Databases, End, Link, Pause, Power, TICK_MS, key_of, number_of};
 pub use self::world::Variant;
@@ -71,6 +72,7 @@ pub async fn run(seed: u64, servers: usize, variant: Variant) -> Result<u64, Vio
     if seed % 4 == 1 {
         run.die_after_takeover().await?;
     }
+    run.abandon_change().await?;
     Ok(run.world.lock().promotions)
 }
 
@@ -144,6 +146,26 @@ impl Run {
         self.cluster.kill(leader).await;
         self.pass(8_000).await?;
         self.mend(primary, true).await
+    }
+
+    /// Gives up a change of the registry while it is on its way to the log, and makes another.
+    async fn abandon_change(&self) -> Result<(), Violation> {
+        let Some(controller) = self.leader().and_then(|it| self.failovers[it].as_ref()?.controller()) else {
+            return Ok(());
+        };
+        let note = |registry: &mut quorate_topology::Registry, at_ms| {
+            registry.note(AuditEntry {
+                at_ms,
+                who: "sim".into(),
+                operation: "note".into(),
+                key: None,
+                message: String::new(),
+            });
+            Ok(())
+        };
+        drop(timeout(Duration::ZERO, controller.change(note)).await);
+        let next = controller.change(note).await;
+        next.map_err(|error| Violation { property: "changes".to_owned(), what: error.to_string() })
     }
 
     /// Asks a server for a takeover. What is returned lives as long as the call.

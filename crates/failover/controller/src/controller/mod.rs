@@ -50,7 +50,7 @@ struct Inner {
     clock: (Instant, u64),
     /// Which version of the documents the registry in memory is; `None` if it has to be read again. Held while the
     /// registry is changed.
-    stored: tokio::sync::Mutex<Option<Index>>,
+    stored: Arc<tokio::sync::Mutex<Option<Index>>>,
     memory: Mutex<Memory>,
     /// Something has happened that should be looked at now.
     news: Notify,

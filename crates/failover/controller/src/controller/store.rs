@@ -10,7 +10,7 @@ use quorate_node::{Handle, View};
 use quorate_protocol::{Caller, Consistency, Proposal, calls};
 use quorate_state::{DocumentChange, Index, Operation, Response, State, TxnOperation};
 use quorate_topology::{ClusterId, Refused, Registry};
-use tokio::sync::{MutexGuard, Notify, watch};
+use tokio::sync::{Mutex, Notify, OwnedMutexGuard, oneshot, watch};
 use tokio::time::Instant;
 use tracing::warn;
 
@@ -20,8 +20,8 @@ use crate::progress::Moves;
 use crate::publish;
 
 /// A change under way. No other can begin until this is committed or dropped.
-struct Draft<'a> {
-    stored: MutexGuard<'a, Option<Index>>,
+struct Draft {
+    stored: OwnedMutexGuard<Option<Index>>,
     state: View,
     old: Arc<Registry>,
     new: Registry,
@@ -32,7 +32,7 @@ impl Controller {
     pub(crate) async fn load(context: Arc<Context>, term: u64, ended: watch::Receiver<()>) -> Result<Self, Error> {
         let state = view(&context.node, Consistency::Consistent).await?;
         let clock = (Instant::now(), context.host.wall.now_ms().max(state.clock_ms()));
-        let stored = tokio::sync::Mutex::new(Some(state.documents_changed()));
+        let stored = Arc::new(Mutex::new(Some(state.documents_changed())));
         let memory = Memory { registry: Arc::new(read(&state)?), ..Memory::default() }.into();
         let news = Notify::new();
         let key_changes = watch::Sender::new(());
@@ -87,8 +87,8 @@ impl Controller {
         Ok(registry.clusters().filter_map(|cluster| Some((cluster.id, keys(cluster)?))).collect())
     }
 
-    async fn begin_change(&self) -> Result<Draft<'_>, Error> {
-        let mut stored = self.0.stored.lock().await;
+    async fn begin_change(&self) -> Result<Draft, Error> {
+        let mut stored = self.0.stored.clone().lock_owned().await;
         let state = view(self.node(), Consistency::Default).await?;
         let since = state.documents_changed();
         if *stored != Some(since) {
@@ -102,7 +102,17 @@ impl Controller {
     }
 
     /// Commits a draft together with `steps`, and with what is to be published.
-    async fn commit_change(&self, draft: Draft<'_>, mut steps: Vec<TxnOperation>) -> Result<(), Error> {
+    ///
+    /// A task of its own holds the draft, since a proposal can't be taken back. If a caller that gives up released the
+    /// lock, the next change would be based on documents that are about to change, and fail.
+    async fn commit_change(&self, draft: Draft, steps: Vec<TxnOperation>) -> Result<(), Error> {
+        let (sender, outcome) = oneshot::channel();
+        let this = self.clone();
+        self.spawn(async move { drop(sender.send(this.store(draft, steps).await)) });
+        outcome.await.map_err(|_| Error::deposed())?
+    }
+
+    async fn store(&self, draft: Draft, mut steps: Vec<TxnOperation>) -> Result<(), Error> {
         let Draft { mut stored, state, old, new } = draft;
         let since = state.documents_changed();
         let new = Arc::new(new);
@@ -115,7 +125,7 @@ impl Controller {
         if documents.is_empty() && steps.is_empty() {
             return Ok(());
         }
-        // If this is dropped or fails from here on, nobody knows whether the change is committed.
+        // If this fails from here on, nobody knows whether the change is committed.
         *stored = None;
         self.commit(DocumentChange { since, documents, steps }, key_steps).await?;
         self.memory().registry = new;
