@@ -13,10 +13,16 @@ def death_after_reconnect(stage: Stage, primary: Database, *replicas: Database) 
     # An idle primary notices last that a connection has ended.
     stage.writers.stop(primary)
     path = f"{primary.name}/{primary.port}"
-    for replica in replicas * 5:
+
+    def count() -> int:
+        stage.api("POST", f"refresh/{path}")
+        acknowledging = int(stage.api("GET", f"instance/{path}")["SemiSyncMasterClients"])
+        assert acknowledging <= len(replicas), f"{acknowledging} replicas acknowledge"
+        return acknowledging
+
+    # MySQL ends only one old connection for each new one, even if that is ending already. So quick repeats leave some.
+    for replica in sorted(replicas * 6, key=str):
         replica.run("STOP SLAVE IO_THREAD", "START SLAVE IO_THREAD")
         wait(lambda it=replica: it.follows(primary), "it has reconnected")
-        stage.api("POST", f"refresh/{path}")
-        count = stage.api("GET", f"instance/{path}")["SemiSyncMasterClients"]
-        assert count <= len(replicas), f"{count} replicas acknowledge"
+        wait(lambda: count() == len(replicas), "each replica is counted")
     stage.count(stage.kill(primary), may_lose=False)

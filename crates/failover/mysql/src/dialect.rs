@@ -32,6 +32,13 @@ pub(crate) const HEARTBEATS: &str = "SELECT c.*, a.*, COUNT_RECEIVED_HEARTBEATS 
     FROM performance_schema.replication_connection_configuration c \
     JOIN performance_schema.replication_applier_configuration a USING (CHANNEL_NAME) \
     JOIN performance_schema.replication_connection_status USING (CHANNEL_NAME)";
+/// How many different replicas have a semi-synchronous connection to MySQL. Each sets these variables when it connects;
+/// one without a UUID counts for each connection. The result is 0 if `performance_schema` may not show all sessions.
+pub(crate) const ACKNOWLEDGERS: &str = "SELECT COUNT(DISTINCT COALESCE(uuid, THREAD_ID)) AS replicas FROM (\
+    SELECT THREAD_ID, MAX(IF(VARIABLE_NAME IN ('slave_uuid', 'replica_uuid'), VARIABLE_VALUE, NULL)) AS uuid \
+    FROM performance_schema.user_variables_by_thread GROUP BY THREAD_ID \
+    HAVING MAX(LOWER(VARIABLE_NAME) IN ('rpl_semi_sync_slave', 'rpl_semi_sync_replica'))) AS connections \
+    WHERE @@performance_schema_max_thread_instances = -1";
 pub(crate) const MEMBERS: &str = "SELECT * FROM performance_schema.replication_group_members";
 /// Takes the lock that stops all commits of MariaDB, and a named one by which [`Dialect::gtids`] finds the session.
 pub(crate) const TAKE_FENCE_LOCK: &str = "SET SESSION lock_wait_timeout = 2, wait_timeout = 31536000; \

@@ -222,7 +222,8 @@ impl Probe<'_> {
             answers.members = connection.query(dialect::MEMBERS).await?;
         }
         let mut instance = answers.instance(naming, replica_search)?;
-        instance.semi_sync.clients = self.live_acknowledgers(connection, instance.semi_sync.clients).await?;
+        let listed = answers.replicas.iter().count();
+        instance.semi_sync.clients = self.live_acknowledgers(connection, instance.semi_sync.clients, listed).await?;
         let ours = self.settings.replication_account.as_ref().map(|account| account.user.as_str());
         for channel in &mut instance.channels {
             channel.has_our_account = Some(answers.channel_row(&channel.name).get("source_user")) == ours;
@@ -230,17 +231,19 @@ impl Probe<'_> {
         Ok((answers, instance))
     }
 
-    /// Corrects the server's count of semi-synchronous replicas. MySQL counts one that has reconnected twice, until its
-    /// old thread has ended. If that were a primary's last answer, a failover would wait for a replica that doesn't exist.
-    async fn live_acknowledgers(&self, connection: &mut Connection, mut count: u32) -> Result<u32, Failure> {
-        let before = self.kept().acknowledgers;
-        if count > before {
-            let list = connection.query(dialect::SESSIONS).await?;
-            let ending = sessions(&list).filter(|session| session.is_ending_sender()).count() as u32;
-            // A thread may have ended before the list was made.
-            let status = connection.query(dialect::STATUS).await?.transposed();
-            let recount = status.first().number("rpl_semi_sync_source_clients").unwrap_or(count);
-            count = count.saturating_sub(ending).min(recount).max(before);
+    /// Corrects MySQL's count of semi-synchronous replicas, which includes the old connections of those that have
+    /// reconnected. If that were a primary's last answer, a failover would wait for a replica that doesn't exist.
+    async fn live_acknowledgers(
+        &self,
+        connection: &mut Connection,
+        mut count: u32,
+        listed: usize,
+    ) -> Result<u32, Failure> {
+        // The query visits every session, so it runs only when there is a reason to doubt.
+        let is_doubtful = count > self.kept().acknowledgers || count as usize > listed;
+        if is_doubtful && !connection.dialect().is_mariadb() {
+            let replicas = connection.query_if_allowed(dialect::ACKNOWLEDGERS).await?.first().number("replicas");
+            count = replicas.filter(|it| (1..count).contains(it)).unwrap_or(count);
         }
         self.kept().acknowledgers = count;
         Ok(count)

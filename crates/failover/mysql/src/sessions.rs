@@ -45,11 +45,6 @@ impl<'a> Session<'a> {
         self.0.get("command").starts_with("Binlog Dump")
     }
 
-    /// Whether it has sent the binary log to a replica, and will send no more.
-    pub(crate) fn is_ending_sender(self) -> bool {
-        self.is_sender() && self.0.get("state") == "Waiting to finalize termination"
-    }
-
     /// Whether it is a thread of a channel, or a different one that the server has started.
     pub(crate) fn is_internal(self) -> bool {
         self.0.get("user") == "system user" || self.0.get("command") == "Daemon"
