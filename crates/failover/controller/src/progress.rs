@@ -1,6 +1,5 @@
 //! How far the planned moves of a term have got. Like the moves themselves, this is not replicated.
 
-use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
 use quorate_base::panics::OrAbort as _;
@@ -27,39 +26,40 @@ pub struct Progress {
 /// The latest moves.
 pub struct Moves {
     term: u64,
-    by_number: Mutex<BTreeMap<u64, Progress>>,
+    /// Each with its number, oldest first.
+    all: Mutex<Vec<(u64, Progress)>>,
 }
 
 impl Moves {
     pub(crate) fn new(term: u64) -> Self {
-        Self { term, by_number: Mutex::default() }
+        Self { term, all: Mutex::default() }
     }
 
     /// The move with this id.
     pub fn get(&self, id: &str) -> Option<Progress> {
-        self.all().values().find(|it| it.id == id).cloned()
+        self.all().iter().map(|(_, it)| it).find(|it| it.id == id).cloned()
     }
 
     /// Adds a move and returns its id. Forgets the oldest that has ended, if there are too many.
     pub(crate) fn add(&self, server: InstanceKey, below: InstanceKey) -> Result<String, Refused> {
         let mut all = self.all();
-        let number = all.last_key_value().map_or(1, |(last, _)| last + 1);
+        let number = all.last().map_or(1, |(last, _)| last + 1);
         if all.len() >= MOVES_MAX {
-            let ended = all.iter().find(|(_, it)| it.outcome.is_some()).map(|(number, _)| *number);
-            all.remove(&ended.ok_or_else(|| Refused(format!("{MOVES_MAX} moves are under way; try again")))?);
+            let ended = all.iter().position(|(_, it)| it.outcome.is_some());
+            all.remove(ended.ok_or_else(|| Refused(format!("{MOVES_MAX} moves are under way; try again")))?);
         }
         let id = format!("move-{}-{number}", self.term);
-        all.insert(number, Progress { id: id.clone(), server, below, steps: Vec::new(), outcome: None });
+        all.push((number, Progress { id: id.clone(), server, below, steps: Vec::new(), outcome: None }));
         Ok(id)
     }
 
     pub(crate) fn update(&self, id: &str, update: impl FnOnce(&mut Progress)) {
-        if let Some(progress) = self.all().values_mut().find(|it| it.id == id) {
+        if let Some((_, progress)) = self.all().iter_mut().find(|(_, it)| it.id == id) {
             update(progress);
         }
     }
 
-    fn all(&self) -> MutexGuard<'_, BTreeMap<u64, Progress>> {
-        self.by_number.lock().or_abort()
+    fn all(&self) -> MutexGuard<'_, Vec<(u64, Progress)>> {
+        self.all.lock().or_abort()
     }
 }

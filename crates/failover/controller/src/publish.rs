@@ -102,8 +102,8 @@ pub(crate) fn catalog_steps(picture: &Picture, state: &State, settings: &Setting
         }
     }
     changes.extend(listed.into_iter().map(|(name, service)| (!is_primary(service), vec![removal(name)])));
-    changes.sort_by_key(|(can_wait, _)| *can_wait);
-    changes.into_iter().take(NODES_MAX).flat_map(|(_, steps)| steps).collect()
+    let (later, first): (Vec<_>, Vec<_>) = changes.into_iter().partition(|(can_wait, _)| *can_wait);
+    first.into_iter().chain(later).take(NODES_MAX).flat_map(|(_, steps)| steps).collect()
 }
 
 /// How a server is published in this state.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::collect::by_insertion;
 use crate::observations::ObserverId;
 use crate::sighting::Verdict;
 use crate::{GroupKind, Heartbeat, InstanceKey, LastAddress, Picture, Policy, Recovery, Standing};
@@ -31,7 +32,7 @@ pub struct Target {
 
 /// What each observer is to probe.
 pub fn assign(picture: &Picture, observers: &[ObserverId], policy: &Policy) -> BTreeMap<ObserverId, Vec<Target>> {
-    let mut targets: BTreeMap<ObserverId, Vec<Target>> = observers.iter().map(|id| (*id, Vec::new())).collect();
+    let mut targets: BTreeMap<ObserverId, Vec<Target>> = by_insertion(observers.iter().map(|id| (*id, Vec::new())));
     let mut ranked = observers.to_vec();
     for (key, server) in picture.registry.names() {
         let primary = picture.registry.cluster_of(key).map(|cluster| &cluster.primary);

@@ -8,6 +8,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::collect::by_insertion;
+
 /// The most ranges in a set. Real ones have a few for each server that was ever a primary.
 const RANGES_MAX: usize = 10_000;
 
@@ -78,7 +80,7 @@ impl Gtids {
             let is_whole = matches!(origin, Origin::Mariadb { .. });
             (!left.is_empty()).then(|| (origin.clone(), if is_whole { ranges.clone() } else { left }))
         });
-        Self(left.collect())
+        Self(by_insertion(left))
     }
 
     /// How many of its transactions `other` lacks, if both are from one history. For MariaDB only the last number of
@@ -135,7 +137,8 @@ impl Gtids {
     }
 
     fn select(&self, is_wanted: impl Fn(&Origin) -> bool) -> Self {
-        Self(self.0.iter().filter(|(origin, _)| is_wanted(origin)).map(|(o, r)| (o.clone(), r.clone())).collect())
+        let wanted = self.0.iter().filter(|(origin, _)| is_wanted(origin));
+        Self(by_insertion(wanted.map(|(origin, ranges)| (origin.clone(), ranges.clone()))))
     }
 
     /// The last number in each domain of MariaDB.

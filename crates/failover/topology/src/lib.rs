@@ -22,6 +22,7 @@
 mod acknowledgers;
 mod analysis;
 mod assignment;
+mod collect;
 mod databases;
 mod elections;
 mod errant;

@@ -152,7 +152,7 @@ impl Controller {
                         try_join_all(keys.iter().map(|key| lease::revoke(self.node(), self.0.term, key))).await?;
                     Event::LeasesEnded(lines.into_iter().flatten().collect())
                 }
-                Work::Tasks(tasks) if tasks.is_empty() => Event::Tasks([].into()),
+                Work::Tasks(tasks) if tasks.is_empty() => Event::Tasks(Default::default()),
                 Work::Tasks(tasks) => {
                     self.record(&recovery).await?;
                     let results = try_join_all(tasks.iter().map(|task| self.perform(task))).await?;

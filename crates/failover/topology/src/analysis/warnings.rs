@@ -1,7 +1,5 @@
 //! Finds what would hinder a failover, before there is one.
 
-use std::collections::BTreeSet;
-
 use super::Warning;
 use crate::BinlogFormat::{Mixed, Row, Statement};
 use crate::{GroupKind, Instance, InstanceKey, Picture, Policy, setup};
@@ -12,7 +10,7 @@ pub(super) fn of(key: &InstanceKey, instance: &Instance, picture: &Picture, poli
     let replicas: Vec<&Instance> = keys.iter().filter_map(|replica| picture.current(replica)).collect();
     let logging = || replicas.iter().filter(|replica| replica.relays());
     let has_format = |format| logging().any(|it| it.binlog.as_ref().is_some_and(|binlog| binlog.format == format));
-    let releases: BTreeSet<_> = logging().map(|replica| replica.version.series()).collect();
+    let releases: Vec<_> = logging().map(|replica| replica.version.series()).collect();
     let is_primary = picture.is_primary(key);
     let semi_sync = &instance.semi_sync;
     let lacks_acknowledgements =
@@ -23,7 +21,7 @@ pub(super) fn of(key: &InstanceKey, instance: &Instance, picture: &Picture, poli
         (Warning::StatementAndMixed, is_primary && has_format(Statement) && has_format(Mixed)),
         (Warning::StatementAndRow, is_primary && has_format(Statement) && has_format(Row)),
         (Warning::MixedAndRow, is_primary && has_format(Mixed) && has_format(Row)),
-        (Warning::SeveralReleases, is_primary && releases.len() > 1),
+        (Warning::SeveralReleases, is_primary && releases.iter().any(|it| *it != releases[0])),
         (Warning::NoLoggingReplicas, is_primary && replicas.len() > 1 && releases.is_empty()),
         (Warning::GtidModes, replicas.iter().any(|replica| replica.gtid_mode != instance.gtid_mode)),
         (Warning::Errant, keys.iter().any(|replica| !picture.errant(replica).is_empty())),

@@ -28,6 +28,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(crate) use self::roll_back::is_closed;
+use crate::collect::by_insertion;
 use crate::recovery::{Fate, HookKind, Kind, Member, Recovery, Step};
 use crate::sighting::Verdict;
 use crate::{Action, Hindrance, Instance, InstanceKey, Picture, Policy, Symptom, Task, Writes};
@@ -84,7 +85,7 @@ impl Round<'_> {
         picture: &Picture,
     ) -> BTreeMap<InstanceKey, TaskResult> {
         let seen = |key| picture.sightings.get(key).filter(|it| it.is_up).and_then(|it| it.instance.clone());
-        keys.map(|key| (key.clone(), TaskResult { seen: seen(key), ..TaskResult::default() })).collect()
+        by_insertion(keys.map(|key| (key.clone(), TaskResult { seen: seen(key), ..TaskResult::default() })))
     }
 
     fn seen(&self, key: &InstanceKey) -> Option<&Instance> {

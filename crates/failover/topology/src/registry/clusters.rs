@@ -2,7 +2,7 @@
 //!
 //! A cluster is a primary with all that replicates from it, up to the primary of a different cluster.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::discovery::{Answering, Sightings};
@@ -120,22 +120,21 @@ impl Registry {
     /// members follow that answer.
     fn heir<'a>(&self, id: ClusterId, old: &InstanceKey, answering: &Answering<'a>) -> Option<&'a InstanceKey> {
         let members = self.servers_of(id).filter(|(key, it)| it.standing == Standing::Member && *key != old);
-        let members: Answering =
+        let members: Vec<_> =
             members.filter_map(|(key, _)| answering.get_key_value(key)).map(|(key, it)| (*key, *it)).collect();
         let is_free = |it: &Instance| !it.is_read_only && it.upstream().is_none();
         let is_elected =
             |it: &Instance| it.group.as_ref().is_some_and(|group| group.is_primary && group.state == "ONLINE");
-        if let Some((elected, _)) = members.iter().find(|(_, it)| is_free(it) && is_elected(it)) {
+        if let Some(&(elected, _)) = members.iter().find(|(_, it)| is_free(it) && is_elected(it)) {
             return Some(elected);
         }
-        let mut tops: BTreeSet<InstanceKey> =
-            members.keys().filter_map(|key| self.line(key, answering).pop()).collect();
+        let mut tops: Vec<_> = members.iter().filter_map(|(key, _)| self.line(key, answering).pop()).collect();
         if !self.cluster(id)?.is_confirmed {
             // After a restore, `old` may be a former primary that some replicas have never left.
-            tops.remove(old);
+            tops.retain(|top| top != old);
         }
-        let top = tops.pop_first().filter(|_| tops.is_empty())?;
-        members.get_key_value(&top).filter(|(_, it)| !it.is_read_only).map(|(key, _)| *key)
+        let top = tops.pop().filter(|top| tops.iter().all(|other| other == top))?;
+        members.iter().find(|(key, it)| **key == top && !it.is_read_only).map(|(key, _)| *key)
     }
 
     pub(super) fn name_cluster(&mut self, id: ClusterId, answering: &Answering, policy: &Policy) {

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ClusterId, LOST_IN_RECOVERY, Locality, Registry, Standing};
+use crate::collect::by_insertion;
 use crate::policy::is_listed;
 use crate::sighting::{Sighting, Verdict};
 use crate::{Channel, Instance, InstanceKey, LastAddress, Policy, Thread};
@@ -33,7 +34,7 @@ impl Registry {
         }
         self.merge_names(&mut answering, sightings);
         self.keep_evidence(sightings);
-        let busy: BTreeSet<ClusterId> = self.active_recoveries().map(|recovery| recovery.cluster).collect();
+        let busy: BTreeSet<ClusterId> = by_insertion(self.active_recoveries().map(|recovery| recovery.cluster));
         answering.retain(|key, _| self.server(key).and_then(|it| it.cluster).is_none_or(|id| !busy.contains(&id)));
         for (key, instance) in &answering {
             self.describe(key, instance, &answering);
@@ -49,7 +50,7 @@ impl Registry {
             self.split_by_alias(key, &answering, policy);
             self.place_in_cluster(key, &answering);
         }
-        let used: BTreeSet<ClusterId> = self.servers().filter_map(|(_, server)| server.cluster).collect();
+        let used: BTreeSet<ClusterId> = by_insertion(self.servers().filter_map(|(_, server)| server.cluster));
         self.clusters.retain(|id, _| used.contains(id));
         elections
     }
