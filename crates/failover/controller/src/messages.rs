@@ -7,7 +7,8 @@
 //! Reports, orders and tickets are JSON, in which a reader skips the fields that it doesn't know.
 
 use bytes::Bytes;
-use quorate_topology::{ObserverId, Probed, Target};
+pub(crate) use quorate_topology::Report;
+use quorate_topology::Target;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -34,20 +35,6 @@ pub(crate) enum Message {
     Failed(String),
 }
 
-/// What an observer has found since its last report.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Report {
-    pub(crate) observer: ObserverId,
-    /// The digest of the targets that it has.
-    pub(crate) digest: u64,
-    /// The term of its last orders.
-    pub(crate) term: u64,
-    /// When it was sent by the clock of that leader, or a little earlier. Without this, a report that is slow on its
-    /// way would seem to describe a server as it is after the leader has changed it.
-    pub(crate) sent_ms: u64,
-    pub(crate) probes: Vec<Probed>,
-}
-
 /// What an observer is to probe.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Orders {
@@ -66,7 +53,7 @@ pub(crate) struct Ticket(pub(crate) u64);
 impl Message {
     pub(crate) fn encode(&self) -> Bytes {
         let (kind, content) = match self {
-            Self::Report(report) => (REPORT, json(report)),
+            Self::Report(report) => (REPORT, report.to_json()),
             Self::Orders(orders) => (ORDERS, json(orders)),
             Self::Call(call) => (CALL, call.to_vec()),
             Self::Answer(answer) => (ANSWER, answer.to_vec()),
@@ -79,7 +66,7 @@ impl Message {
     /// Reads a message. One that can't be read becomes a failure that says so.
     pub(crate) fn decode(bytes: &Bytes) -> Self {
         let message = match &bytes[..] {
-            [VERSION, REPORT, content @ ..] => read(content).map(Self::Report),
+            [VERSION, REPORT, content @ ..] => Report::from_json(content).map(Self::Report),
             [VERSION, ORDERS, content @ ..] => read(content).map(Self::Orders),
             [VERSION, CALL, ..] => Some(Self::Call(bytes.slice(2..))),
             [VERSION, ANSWER, ..] => Some(Self::Answer(bytes.slice(2..))),

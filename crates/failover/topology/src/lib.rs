@@ -57,7 +57,7 @@ pub use instance::*;
 pub use key::{DEFAULT_PORT, InstanceKey, InvalidKey};
 pub use listing::{Listing, listings};
 pub use machine::{Event, TaskResult, Work};
-pub use observations::{Observations, ObserverId, Opinion, Probed, RecordedVote};
+pub use observations::{Observations, ObserverId, Opinion, Probed, RecordedVote, Report};
 pub use outage::outage;
 pub use picture::{Hearing, Picture};
 pub use policy::{ClusterFilter, Loss, Policy, Reach};

@@ -33,6 +33,35 @@ pub struct Probed {
     pub result: Result<Arc<Instance>, ProbeError>,
 }
 
+/// What an observer has found since its last report.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Report {
+    /// The sender.
+    pub observer: ObserverId,
+    /// The digest of the targets that it has.
+    pub digest: u64,
+    /// The term of its last orders.
+    pub term: u64,
+    /// When it was sent by the clock of that leader, or a little earlier. Without this, a report that is slow on its
+    /// way would seem to describe a server as it is after the leader has changed it.
+    pub sent_ms: u64,
+    /// The results.
+    pub probes: Vec<Probed>,
+}
+
+// The registry stores instances too. With these here, no other crate compiles their reader and writer again.
+impl Report {
+    /// Writes it as JSON.
+    pub fn to_json(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("all keys of maps are texts")
+    }
+
+    /// Reads JSON, and skips unknown fields.
+    pub fn from_json(bytes: &[u8]) -> Option<Self> {
+        quorate_json::from_slice(bytes).ok()
+    }
+}
+
 /// One observer's vote, as a recovery keeps it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedVote {
