@@ -373,8 +373,14 @@ impl Registry {
 fn edit<E: Clone + PartialEq, T>(entry: &mut Arc<E>, change: impl FnOnce(&mut E) -> T) -> T {
     let mut copy = E::clone(entry);
     let result = change(&mut copy);
-    if copy != **entry {
-        *entry = Arc::new(copy);
-    }
+    store_if_changed(entry, copy);
     result
+}
+
+/// Not inlined, since comparing and dropping an entry would add much code to each edit.
+#[inline(never)]
+fn store_if_changed<E: PartialEq>(entry: &mut Arc<E>, new: E) {
+    if new != **entry {
+        *entry = Arc::new(new);
+    }
 }
