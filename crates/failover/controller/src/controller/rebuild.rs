@@ -56,13 +56,17 @@ impl Controller {
             registry.begin_rebuild(&plan.key, plan.cluster, who, self.0.term, now_ms)
         });
         begun.await?;
+        self.spawn_rebuild(who.to_owned(), plan);
+        Ok(())
+    }
+
+    /// Not async, so that the task is not compiled again in each crate that awaits [`Self::rebuild`].
+    fn spawn_rebuild(&self, who: String, plan: RebuildPlan) {
         let this = self.clone();
-        let who = who.to_owned();
         self.spawn(async move {
             let outcome = Rebuilding { controller: &this, plan: &plan }.run().await.map_err(|error| error.to_string());
             this.end_rebuild(who, &plan.key, outcome).await;
         });
-        Ok(())
     }
 
     pub(super) fn start_due_rebuilds(&self, picture: &Picture) {
