@@ -11,6 +11,7 @@
 //! - No action is sent to a database server unless this server holds the leader's lease at that moment.
 //! - A new primary is published by the same log entry that records its promotion.
 
+mod audit;
 mod controller;
 mod error;
 mod hooks;

@@ -1,6 +1,6 @@
 //! Carries out what [upkeep](quorate_topology::upkeep) asks for. Each chore has a task, so none waits for another.
 
-use quorate_topology::{Action, AuditEntry, Chore, InstanceKey, Picture, Task};
+use quorate_topology::{Action, Chore, InstanceKey, Picture, Task};
 use tracing::{info, warn};
 
 use super::{Controller, Reservation};
@@ -85,15 +85,8 @@ impl Controller {
             Ok(notes) => {
                 let message = notes.iter().fold("done".to_owned(), |all, note| all + "; " + note);
                 info!(server = %key, chore = chore.name(), "{message}");
-                let who = String::new();
-                let operation = chore.name().to_owned();
-                let key = Some(key.clone());
-                let noted = self.change(|registry, at_ms| {
-                    registry.note(AuditEntry { at_ms, who, operation, key, message });
-                    Ok(())
-                });
                 // The log has it, too.
-                drop(noted.await);
+                drop(self.audit("", chore.name(), key, message).await);
                 true
             }
             Err(error) => {

@@ -23,7 +23,7 @@ mod work;
 
 use std::sync::Arc;
 
-use quorate_topology::{Action, AuditEntry, Instance, InstanceKey, Picture};
+use quorate_topology::{Action, Instance, InstanceKey, Picture};
 
 pub use self::planned::may_move;
 pub use self::request::{Refactored, Refactoring};
@@ -74,16 +74,10 @@ impl Controller {
         result: &Result<Refactored, Error>,
     ) {
         let message = result.as_ref().map_or_else(|error| format!("failed: {error}"), Refactored::to_string);
-        let who = who.to_owned();
-        let operation = refactoring.name().to_owned();
-        let key = key.clone();
+        let operation = refactoring.name();
         tracing::info!(who, operation, server = %key, outcome = message, "refactoring ended");
-        let noted = self.change(|registry, at_ms| {
-            registry.note(AuditEntry { at_ms, who, operation, key: Some(key), message });
-            Ok(())
-        });
         // The servers have changed in any case, and the caller must learn how.
-        if let Err(error) = noted.await {
+        if let Err(error) = self.audit(who, operation, key, message).await {
             tracing::warn!(%error, "a refactoring is missing from the audit");
         }
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_topology::{Action, AuditEntry, Channel, ClusterId, Instance, InstanceKey, Picture, Resume};
+use quorate_topology::{Action, Channel, ClusterId, Instance, InstanceKey, Picture, Resume};
 
 use super::method::{Means, Method, Threads, choose, source_of};
 use super::moves::check_move;
@@ -44,13 +44,7 @@ impl Controller {
         let decided = self.decide_move(key, below).await?;
         decided.plan().check(confirmed)?;
         // So that the audit has it even if this leader dies halfway.
-        self.change(|registry, at_ms| {
-            let operation = decided.refactoring().name().to_owned();
-            let message = format!("requested below {below}");
-            registry.note(AuditEntry { at_ms, who: who.to_owned(), operation, key: Some(key.clone()), message });
-            Ok(())
-        })
-        .await?;
+        self.audit(who, decided.refactoring().name(), key, format!("requested below {below}")).await?;
         let id = self.moves().add(key.clone(), below.clone())?;
         self.spawn(self.clone().make_move(id.clone(), who.to_owned(), decided, reservation));
         Ok(id)
