@@ -1,7 +1,7 @@
 //! Decides whether a recovery begins, and sets it up.
 
 use crate::analysis::{Code, Counts, Finding, Remedy, Role, analyse};
-use crate::recovery::{Fate, Kind, Recovery};
+use crate::recovery::{Fate, HookKind, Kind, Recovery};
 use crate::registry::{Cluster, Refused};
 use crate::setup::{likely_successor, new_recovery};
 use crate::{Duty, GroupKind, Instance, InstanceKey, Picture, Policy, Resume, Thread, Verdict};
@@ -157,7 +157,8 @@ pub fn react(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<Re
     let since_ms = if picture.current(&finding.key).is_some() { 0 } else { seen_ms };
     let since_ms = since_ms.max(picture.now_ms.saturating_sub(policy.block_ms));
     // A hook for detection that has failed must be asked again.
-    let has_announced = |it: &Recovery| it.is_detection && (it.kind == Kind::Detection || !it.is_vetoed());
+    let has_announced =
+        |it: &Recovery| it.is_detection && (it.kind == Kind::Detection || !it.is_vetoed_by(HookKind::Detection));
     let is_new = !picture
         .registry
         .recoveries()
@@ -215,12 +216,6 @@ pub fn requested(request: &Request, picture: &Picture, policy: &Policy) -> Resul
     (recovery.requested_by, recovery.runs_hooks) = (Some(request.who.clone()), request.runs_hooks);
     recovery.start(picture, policy);
     Ok(recovery)
-}
-
-impl Recovery {
-    fn is_vetoed(&self) -> bool {
-        self.failure.as_ref().is_some_and(|reason| reason.starts_with("hook detection"))
-    }
 }
 
 fn of_finding(kind: Kind, finding: &Finding, cluster: &Cluster, picture: &Picture) -> Recovery {

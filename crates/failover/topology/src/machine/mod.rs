@@ -33,6 +33,9 @@ use crate::recovery::{Fate, HookKind, Kind, Member, Recovery, Step};
 use crate::sighting::Verdict;
 use crate::{Action, Hindrance, Instance, InstanceKey, Picture, Policy, Symptom, Task, Writes};
 
+/// How the failure of a hook begins, before its kind. Stored recoveries have no other record of a veto, so this can't change.
+const HOOK_PREFIX: &str = "hook ";
+
 /// What a recovery needs done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Work {
@@ -221,13 +224,19 @@ impl Recovery {
 
     fn after_hook(&mut self, kind: HookKind, number: usize, event: &Event, round: &Round) -> Result<Step, String> {
         let Event::Hook(outcome) = event else { return self.after_hooks(kind, round) };
-        let name = format!("hook {} {}", kind.name(), number + 1);
+        let name = format!("{HOOK_PREFIX}{} {}", kind.name(), number + 1);
         match outcome {
             Ok(output) => self.say(round.now_ms, format!("{name} succeeded: {output}").trim_end_matches(": ")),
             Err(reason) if kind <= HookKind::Fence => return Err(format!("{name} failed: {reason}")),
             Err(reason) => self.say(round.now_ms, format!("{name} failed: {reason}")),
         }
         Ok(Step::Hook(kind, number + 1))
+    }
+
+    /// Whether it has failed because a hook of this kind has.
+    pub(crate) fn is_vetoed_by(&self, kind: HookKind) -> bool {
+        let hook = self.failure.as_ref().and_then(|reason| reason.strip_prefix(HOOK_PREFIX));
+        hook.is_some_and(|hook| hook.starts_with(kind.name()))
     }
 
     /// The first hook of a kind, or what comes after them if this recovery runs none.
