@@ -31,6 +31,12 @@ impl From<String> for Failure {
     }
 }
 
+impl From<&str> for Failure {
+    fn from(message: &str) -> Self {
+        message.to_owned().into()
+    }
+}
+
 impl From<Failure> for ProbeError {
     fn from(Failure { symptom, message, .. }: Failure) -> Self {
         Self { symptom, message }

@@ -27,7 +27,7 @@ impl Actor<'_> {
     pub(super) async fn forget_transactions(&mut self, gtids: &Gtids) -> Outcome {
         let answers = self.answers().await?;
         if answers.channels()?.iter().any(|it| it.receiver != Thread::Stopped || it.applier != Thread::Stopped) {
-            return Err("replication must be stopped first".to_owned().into());
+            return Err("replication must be stopped first".into());
         }
         // For MariaDB, this is the state of the binary log alone.
         let logged = Gtids::parse(answers.gtids.first().get("executed")).map_err(|error| error.to_string())?;
@@ -53,15 +53,20 @@ impl Actor<'_> {
             if wanted.is_empty() {
                 break;
             }
-            let events = self.connection.query(&format!("SHOW BINLOG EVENTS IN {} LIMIT 3", literal(&file))).await?;
-            let here =
-                wanted.without(&earlier(&events).ok_or_else(|| format!("{file} does not list earlier transactions"))?);
+            let before = self.before_log(&file).await?;
+            let here = wanted.without(&before.ok_or_else(|| format!("{file} does not list earlier transactions"))?);
             if !here.is_empty() {
                 self.notes.insert(0, file);
                 wanted = wanted.without(&here);
             }
         }
         Ok(())
+    }
+
+    /// The transactions that came before a binary log, if it says so.
+    pub(super) async fn before_log(&mut self, name: &str) -> Outcome<Option<Gtids>> {
+        let events = self.connection.query(&format!("SHOW BINLOG EVENTS IN {} LIMIT 3", literal(name))).await?;
+        Ok(earlier(&events))
     }
 
     fn require_mysql(&self, what: &str) -> Outcome {

@@ -215,7 +215,7 @@ impl Actor<'_> {
             Channel { source: Some(source), .. } => {
                 self.rename(name, &format!("//{}", source.host()), source.port()).await
             }
-            _ => Err("the channel has no valid source".to_owned().into()),
+            _ => Err("the channel has no valid source".into()),
         }
     }
 
@@ -253,7 +253,7 @@ impl Actor<'_> {
         // MySQL lets the receiver run, and then keeps the relay log. Otherwise it is discarded and fetched again.
         let keeps_relay_log = !self.dialect.is_mariadb() && channel.receiver != Thread::Stopped;
         if !keeps_relay_log && !self.can_spare_relay_log(&seen).await? {
-            return Err("the change would discard the relay log, and the source can't replace it".to_owned().into());
+            return Err("the change would discard the relay log, and the source can't replace it".into());
         }
         let options = [vec![("DELAY", seconds.to_string())], seen.way_back().unwrap_or_default()].concat();
         let mut statements = vec![self.dialect.change(name, &options)];
@@ -267,7 +267,7 @@ impl Actor<'_> {
     pub(super) async fn skip_transaction(&mut self, name: &str) -> Outcome {
         let Seen { answers, channel } = self.channel(name).await?;
         if channel.applier != Thread::Stopped || channel.applier_error.is_none() {
-            return Err("the applier has not stopped at an error".to_owned().into());
+            return Err("the applier has not stopped at an error".into());
         }
         if answers.variables.first().is_on("gtid_mode") {
             let failed = self.failed_transaction(name).await?;
@@ -288,10 +288,6 @@ impl Actor<'_> {
             literal(name)
         );
         let failed = Gtids::parse(self.connection.query(&query).await?.first().at(0)).unwrap_or_default();
-        if failed.is_empty() {
-            Err("the server does not say which transaction failed".to_owned().into())
-        } else {
-            Ok(failed)
-        }
+        if failed.is_empty() { Err("the server does not say which transaction failed".into()) } else { Ok(failed) }
     }
 }

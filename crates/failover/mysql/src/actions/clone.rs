@@ -12,20 +12,16 @@ impl Actor<'_> {
         const PLUGIN: &str =
             "SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_NAME = 'clone' AND PLUGIN_STATUS = 'ACTIVE'";
         if !self.dialect.is_mysql_since((8, 0, 17)) {
-            return Err("only MySQL 8.0.17 and later can clone; configure a hook of the kind rebuild"
-                .to_owned()
-                .into());
+            return Err("only MySQL 8.0.17 and later can clone; configure a hook of the kind rebuild".into());
         }
         if self.connection.query(PLUGIN).await?.iter().next().is_none() {
-            return Err("the clone plugin is not loaded; restart it with plugin_load_add = mysql_clone.so"
-                .to_owned()
-                .into());
+            return Err("the clone plugin is not loaded; restart it with plugin_load_add = mysql_clone.so".into());
         }
         let grants = self.connection.query("SHOW GRANTS").await?;
         let is_granted = |privilege| grants.iter().any(|grant| grant.at(0).contains(privilege));
         match ["BACKUP_ADMIN", "CLONE_ADMIN"].into_iter().all(is_granted) {
             true => Ok(()),
-            false => Err("our account needs BACKUP_ADMIN and CLONE_ADMIN".to_owned().into()),
+            false => Err("our account needs BACKUP_ADMIN and CLONE_ADMIN".into()),
         }
     }
 

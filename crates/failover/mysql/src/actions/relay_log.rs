@@ -116,7 +116,7 @@ impl Actor<'_> {
             return Ok(());
         }
         if seen.way_back().is_some() || (seen.is_relay_log_at_risk()? && !self.can_spare_relay_log(&seen).await?) {
-            return Err("the receiver stays stopped, as its source can't replace the relay log".to_owned().into());
+            return Err("the receiver stays stopped, as its source can't replace the relay log".into());
         }
         self.connection.run(&self.dialect.start(name, Threads::Receiver)).await
     }
@@ -141,7 +141,7 @@ impl Actor<'_> {
         if seen.would_repeat_by_position() {
             let reason = "with parallel workers and several GTID domains, starting the applier would discard the relay \
                 log or repeat a part of it";
-            return Err(reason.to_owned().into());
+            return Err(reason.into());
         }
         let at = &seen.channel.relay_position;
         let options = [
@@ -183,7 +183,7 @@ impl Actor<'_> {
         if self.can_spare_relay_log(&seen).await? {
             return Ok(());
         }
-        Err("it has transactions only in its relay log; run stop-replica-nice first".to_owned().into())
+        Err("it has transactions only in its relay log; run stop-replica-nice first".into())
     }
 
     /// Whether the relay log is applied, or the source says that it could send it again.

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use quorate_topology::Gtids;
 
 use super::{Actor, Outcome};
-use crate::dialect::literal;
 use crate::wire::{BINLOG_DUMP, Dump, dump_request};
 
 /// How each binary log begins.
@@ -38,7 +37,7 @@ impl Actor<'_> {
             }
             written += chunk.len() as u64;
             if written > bytes.saturating_add(CHUNK_BYTES as u64) {
-                return Err("the server sends more than its binary logs have".to_owned().into());
+                return Err("the server sends more than its binary logs have".into());
             }
             let file = file.clone();
             let chunk = std::mem::take(&mut chunk);
@@ -66,14 +65,7 @@ impl Actor<'_> {
                 return Ok((name, bytes));
             }
         }
-        Err("some of its own transactions are in no binary log any more".to_owned().into())
-    }
-
-    /// The transactions that came before a binary log, if it says so.
-    async fn before_log(&mut self, name: &str) -> Outcome<Option<Gtids>> {
-        let events = self.connection.query(&format!("SHOW BINLOG EVENTS IN {} LIMIT 3", literal(name))).await?;
-        let list = events.iter().find(|event| matches!(event.get("event_type"), "Previous_gtids" | "Gtid_list"));
-        Ok(list.and_then(|list| Gtids::parse(list.get("info").trim_matches(['[', ']'])).ok()))
+        Err("some of its own transactions are in no binary log any more".into())
     }
 
     async fn on_disk<T: Send + 'static>(
