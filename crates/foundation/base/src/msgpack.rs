@@ -140,9 +140,7 @@ impl<'a> Reader<'a> {
     }
 
     fn take(&mut self, length: usize) -> Result<&'a [u8], Malformed> {
-        let (taken, rest) = self.rest.split_at_checked(length).ok_or(Malformed::Short)?;
-        self.rest = rest;
-        Ok(taken)
+        self.rest.split_off(..length).ok_or(Malformed::Short)
     }
 }
 

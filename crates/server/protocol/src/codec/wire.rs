@@ -159,9 +159,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(crate) fn byte(&mut self) -> Result<u8, Malformed> {
-        let (first, rest) = self.rest.split_first().ok_or(Malformed::Short)?;
-        self.rest = rest;
-        Ok(*first)
+        self.rest.split_off_first().copied().ok_or(Malformed::Short)
     }
 
     /// The next byte, without consuming it.
@@ -170,9 +168,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(crate) fn bytes(&mut self, count: usize) -> Result<&'a [u8], Malformed> {
-        let (front, rest) = self.rest.split_at_checked(count).ok_or(Malformed::Short)?;
-        self.rest = rest;
-        Ok(front)
+        self.rest.split_off(..count).ok_or(Malformed::Short)
     }
 
     /// A length or count. It can't be larger than the number of bytes left, since each item takes at least one.
