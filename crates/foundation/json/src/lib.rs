@@ -19,6 +19,7 @@ pub mod free_form;
 mod guard;
 #[cfg(test)]
 mod tests;
+pub mod whitespace;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

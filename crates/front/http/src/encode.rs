@@ -30,7 +30,12 @@ fn finish(json: Vec<u8>, written: serde_json::Result<()>, pretty: bool) -> Vec<u
         tracing::error!(%error, "an answer could not be encoded");
     }
     let json = escaped(json);
-    if pretty { indented(&json) } else { json }
+    if !pretty {
+        return json;
+    }
+    let mut json = quorate_json::whitespace::indented(&json, INDENTED_LEVELS_MAX);
+    json.push(b'\n');
+    json
 }
 
 /// Encodes a list without collecting its elements first.
@@ -83,54 +88,6 @@ fn escaped(json: Vec<u8>) -> Vec<u8> {
     }
     out.extend_from_slice(&json[copied..]);
     out
-}
-
-/// Indents JSON that has no spaces between its tokens.
-fn indented(json: &[u8]) -> Vec<u8> {
-    let new_line = |out: &mut Vec<u8>, depth: usize| {
-        out.push(b'\n');
-        out.resize(out.len() + 4 * depth, b' ');
-    };
-    let mut out = Vec::with_capacity(2 * json.len());
-    let mut depth = 0;
-    let mut rest = json;
-    while !rest.is_empty() {
-        let (token, after) = rest.split_at(token_length(rest));
-        rest = after;
-        depth += usize::from(matches!(token, b"{" | b"["));
-        let is_indented = depth <= INDENTED_LEVELS_MAX;
-        if matches!(token, b"}" | b"]") {
-            depth = depth.saturating_sub(1);
-            if is_indented {
-                new_line(&mut out, depth);
-            }
-        }
-        out.extend_from_slice(token);
-        match token {
-            b"{" | b"[" | b"," if is_indented => new_line(&mut out, depth),
-            b":" if is_indented => out.push(b' '),
-            _ => {}
-        }
-    }
-    out.push(b'\n');
-    out
-}
-
-/// The length of the string, empty list or empty object at the start. Anything else is taken byte by byte.
-fn token_length(json: &[u8]) -> usize {
-    match json {
-        [b'"', text @ ..] => {
-            let mut is_escaped = false;
-            let end = text.iter().position(|byte| {
-                let ends = *byte == b'"' && !is_escaped;
-                is_escaped = *byte == b'\\' && !is_escaped;
-                ends
-            });
-            end.map_or(json.len(), |at| at + 2)
-        }
-        [b'[', b']', ..] | [b'{', b'}', ..] => 2,
-        _ => 1,
-    }
 }
 
 /// Writes numbers as Go does.

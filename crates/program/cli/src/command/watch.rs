@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use quorate_agent::run::{Guard, Running};
 use quorate_api::client::Client;
+use quorate_json::whitespace::indented;
 
 use super::output::{Failure, note, print_raw};
 use crate::flags::WatchFlags;
 use quorate_scripts::child::{Script, Shutdown, end_beside, failure};
-use quorate_scripts::watch::json_text::indented;
 use quorate_scripts::watch::{NewAnswer, Plan, Question, Subject};
 
 /// Watches until it is interrupted or the command fails.
@@ -53,7 +53,7 @@ async fn run(mut plan: Plan, client: &Client, script: Option<&Script>) -> Result
     client.status_leader().await.map_err(Failure::of(QUERY_FAILED))?;
     let Some(script) = script else {
         let news = plan.next().await.map_err(Failure::of(QUERY_FAILED))?;
-        return print_raw(indented(&news.json));
+        return print_raw(indented(news.json.as_bytes(), usize::MAX));
     };
     let guard = Arc::new(Guard::default());
     loop {

@@ -4,7 +4,6 @@
 //! returns only changes. The `watch` command runs one; the agent runs those in its configuration against its own
 //! listener.
 
-pub mod json_text;
 mod plan;
 mod question;
 

@@ -2,9 +2,8 @@
 
 use quorate_api::KvPair;
 use quorate_api::client::{Client, Query};
+use quorate_json::whitespace::compact;
 use serde::Serialize;
-
-use super::json_text::compact;
 
 /// The parameters that say what to watch. Those that were not given are empty.
 #[derive(Clone, Debug, Default)]
@@ -131,7 +130,7 @@ impl Question {
     /// The answer in the format that handlers get, without whitespace.
     fn text(&self, body: &[u8]) -> Result<String, serde_json::Error> {
         if body == b"null" || matches!(self.kind, Kind::Plain | Kind::Event) {
-            return Ok(compact(&String::from_utf8_lossy(body)));
+            return Ok(String::from_utf8_lossy(&compact(body)).into_owned());
         }
         let pairs: Vec<KvPair<'static>> = quorate_json::from_slice(body)?;
         let mut pairs = pairs.iter().map(Pair::from);
