@@ -279,6 +279,10 @@ impl<M: Send + 'static> LocalActor for Cell<M> {
         if let Stage::Running(task) = &lock(&self.life).stage { Some(task.id()) } else { None }
     }
 
+    fn awaits_letters(&self) -> bool {
+        self.inbox.awaits_letters()
+    }
+
     fn is_outliving(&self) -> bool {
         self.inbox.is_outliving()
     }

@@ -1,15 +1,18 @@
 //! Starts actors, with and without a parent.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use tokio::task::AbortHandle;
 
 use super::run::run;
 use super::{Actor, Context, Props};
 use crate::address::Address;
 use crate::cell::Cell;
 use crate::envelope::Label;
-use crate::gate::gated;
+use crate::gate::{Gate, gated};
 use crate::mailbox::inbox::Batch;
 use crate::observer::observed;
 use crate::pid::Pid;
@@ -96,10 +99,13 @@ fn spawn<A: Actor>(
     cell.runs_as(match (keeper, gate) {
         (Some(keeper), _) => system.spawn_actor_task(observed(keeper, Box::pin(run(cx)))),
         (None, None) => system.spawn_actor_task(run(cx)),
-        (None, gate) => {
-            let own = cell.clone();
-            system.spawn_actor_task(gated(gate, run(cx).boxed(), move || own.inbox.awaits_letters()))
-        }
+        (None, gate) => spawn_gated(system, gate, cell.pid(), run(cx).boxed()),
     });
     Ok(Address::local(cell))
+}
+
+/// Runs a descendant of a virtual actor. It is not generic, so all of them share one type of task.
+fn spawn_gated(system: &System, gate: Option<Arc<Gate>>, pid: Pid, task: BoxFuture<'static, ()>) -> AbortHandle {
+    let is_idle = move || pid.0.as_local().is_some_and(|actor| actor.awaits_letters());
+    system.spawn_actor_task(gated(gate, task, is_idle))
 }

@@ -16,6 +16,8 @@ pub trait LocalActor {
     fn parent(&self) -> Option<&Pid>;
     /// Its task, while it runs.
     fn task(&self) -> Option<tokio::task::Id>;
+    /// Whether it has found its mailbox empty, and nothing has arrived since.
+    fn awaits_letters(&self) -> bool;
     /// Whether it waits for its children to stop.
     fn is_outliving(&self) -> bool;
     /// Enlarges its mailbox for a while. Returns whether it could still grow, or `None` if no sender waits.
