@@ -271,7 +271,7 @@ impl Remote {
 
     /// Runs a task on the node's runtime, even after the node has shut down.
     pub(crate) fn spawn_lasting_task(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
-        self.system().spawn_task_on(self.0.runtime.as_ref(), task)
+        self.system().spawn_task_on(self.0.runtime.as_ref(), Box::pin(task))
     }
 
     /// Runs a task until it ends or the node has shut down.

@@ -251,15 +251,12 @@ impl System {
 
     /// Runs a future on the system's runtime, beside the actors.
     pub fn spawn_task(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
-        self.spawn_task_on(None, task)
+        self.spawn_task_on(None, Box::pin(task))
     }
 
-    /// Runs a future on `runtime`, or on the system's runtime if that is `None`.
-    pub(crate) fn spawn_task_on(
-        &self,
-        runtime: Option<&Handle>,
-        task: impl Future<Output = ()> + Send + 'static,
-    ) -> AbortHandle {
+    /// Runs a future on `runtime`, or on the system's runtime if that is `None`. It is boxed, because tokio
+    /// compiles its code for tasks once for each type of future.
+    pub(crate) fn spawn_task_on(&self, runtime: Option<&Handle>, task: BoxFuture<'static, ()>) -> AbortHandle {
         self.spawn_wrapped(runtime.unwrap_or(&self.0.runtime), OwnTask { task })
     }
 
