@@ -99,43 +99,49 @@ impl<T> Ask<T> {
         }
         Pin::new(this.answer).poll(task).map(|answer| answer.unwrap_or(Err(AskError::Unanswered)))
     }
+}
 
-    fn poll_timeout(self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<AskError> {
-        let mut this = self.project();
-        let timeout = this.timeout.unwrap_or(ASK_TIMEOUT);
-        let slow_after = SLOW_AFTER.min(timeout / 4);
-        loop {
-            let Some(timer) = this.until_slow.as_mut().as_pin_mut() else {
-                this.until_slow.set(Some(sleep(slow_after)));
-                continue;
-            };
-            let first_began = timer.deadline() - slow_after;
-            let mut credit = None;
-            let began = match this.overdue {
-                None => {
-                    ready!(timer.poll(task));
-                    first_began
-                }
-                Some(overdue) => match observer::resumed_at().filter(|at| *at > overdue.began) {
-                    Some(resumed_at) => resumed_at,
-                    None => match overdue.poll(task) {
-                        Poll::Ready(Err(error)) => return Poll::Ready(error),
-                        Poll::Ready(Ok(carried)) => {
-                            credit = Some(carried);
-                            Instant::now()
-                        }
-                        Poll::Pending => {
-                            observer::note_in_task(observer::Progress::Waiting(task.waker()));
-                            return Poll::Pending;
-                        }
-                    },
+/// Runs the timers of an [`Ask`]. It is not generic, so it is compiled only once.
+fn poll_timeout(
+    target: &Arc<dyn Recipient>,
+    custom_timeout: Option<Duration>,
+    mut until_slow: Pin<&mut Option<Sleep>>,
+    overdue: &mut Option<Box<Overdue>>,
+    task: &mut Context<'_>,
+) -> Poll<AskError> {
+    let timeout = custom_timeout.unwrap_or(ASK_TIMEOUT);
+    let slow_after = SLOW_AFTER.min(timeout / 4);
+    loop {
+        let Some(timer) = until_slow.as_mut().as_pin_mut() else {
+            until_slow.set(Some(sleep(slow_after)));
+            continue;
+        };
+        let first_began = timer.deadline() - slow_after;
+        let mut credit = None;
+        let began = match overdue {
+            None => {
+                ready!(timer.poll(task));
+                first_began
+            }
+            Some(overdue) => match observer::resumed_at().filter(|at| *at > overdue.began) {
+                Some(resumed_at) => resumed_at,
+                None => match overdue.poll(task) {
+                    Poll::Ready(Err(error)) => return Poll::Ready(error),
+                    Poll::Ready(Ok(carried)) => {
+                        credit = Some(carried);
+                        Instant::now()
+                    }
+                    Poll::Pending => {
+                        observer::note_in_task(observer::Progress::Waiting(task.waker()));
+                        return Poll::Pending;
+                    }
                 },
-            };
-            let is_extensible = this.timeout.is_none() && began - first_began < OUTAGE_TIME_MAX;
-            let credit = credit.unwrap_or_else(|| Credit::new(began));
-            let excuse = find_excuse(is_extensible.then(|| this.target.clone()), credit);
-            *this.overdue = Some(Box::new(Overdue::new(this.target.clone(), began, timeout, excuse)));
-        }
+            },
+        };
+        let is_extensible = custom_timeout.is_none() && began - first_began < OUTAGE_TIME_MAX;
+        let credit = credit.unwrap_or_else(|| Credit::new(began));
+        let excuse = find_excuse(is_extensible.then(|| target.clone()), credit);
+        *overdue = Some(Box::new(Overdue::new(target.clone(), began, timeout, excuse)));
     }
 }
 
@@ -161,7 +167,10 @@ impl<T> Future for Ask<T> {
         }
         let outcome = match self.as_mut().poll_answer(task) {
             Poll::Ready(outcome) => outcome,
-            Poll::Pending => Err(ready!(self.as_mut().poll_timeout(task))),
+            Poll::Pending => {
+                let this = self.as_mut().project();
+                Err(ready!(poll_timeout(this.target, *this.timeout, this.until_slow, this.overdue, task)))
+            }
         };
         if let Err(error) = &outcome {
             log_failed_ask(*error, &self.target);

@@ -22,11 +22,12 @@ use crate::causes;
 use crate::envelope::Envelope;
 use crate::failure::{Failure, caught, guarded};
 use crate::observer::Progress;
-use crate::pid::{Pid, Process as _, Reason, Signal, Terminated};
+use crate::pid::{Pid, Process, Reason, Signal, Terminated};
 use crate::supervision::{Directive, Strategy, SupervisionEvent};
+use crate::system::System;
 
 /// How long a failed actor waits for its parent's word while others wait for it. The parent may be one of them.
-const PARENT_PATIENCE: Duration = Duration::from_secs(10);
+const PARENT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What an actor has to attend to.
 pub(super) enum Event<A: Actor> {
@@ -209,7 +210,7 @@ impl<A: Actor> Context<A> {
         };
         let is_escalated = directive == Directive::Escalate;
         if is_escalated {
-            self.report(&failure, directive);
+            report(self.system(), self.pid(), &failure, directive);
             directive = self.consult_parent(Signal::Escalated, &failure).await.unwrap_or(Directive::Stop);
         }
         let step = match directive {
@@ -223,7 +224,7 @@ impl<A: Actor> Context<A> {
                 Step::Restart(..) => Directive::Restart,
                 _ => Directive::Stop,
             };
-            self.report(&failure, directive);
+            report(self.system(), self.pid(), &failure, directive);
         }
         match (&step, self.parent().filter(|_| strategy.includes_siblings)) {
             (Step::Restart(..), Some(parent)) => parent.signal(Signal::RestartSiblings(self.pid(), failure)),
@@ -254,7 +255,7 @@ impl<A: Actor> Context<A> {
         self.parent()?.signal(question(self.pid(), failure.clone()));
         loop {
             let word = self.signal(|it| matches!(it, Signal::Resume | Signal::Retry | Signal::Stop));
-            return Some(match timeout(PARENT_PATIENCE, word).await {
+            return Some(match timeout(PARENT_TIMEOUT, word).await {
                 Ok(Signal::Resume) => Directive::Resume,
                 Ok(Signal::Retry) => Directive::Restart,
                 Ok(_) => Directive::Stop,
@@ -272,29 +273,10 @@ impl<A: Actor> Context<A> {
         poll_fn(move |task| inbox.poll_signal(task.waker(), is_wanted))
     }
 
-    fn report(&self, failure: &Failure, directive: Directive) {
-        let system = self.system();
-        system.0.counters.failures.fetch_add(1, Relaxed);
-        if let Some(suppressed) = system.0.failure_log.admit() {
-            error!(actor = %self.cell.name(), ?directive, suppressed, "an actor failed: {failure}");
-        }
-        system.events().publish(&SupervisionEvent { actor: self.pid(), failure: failure.clone(), directive });
-    }
-
-    /// A failure in a hook that runs on the way out changes nothing about the way.
-    fn note(&self, hook: &str, outcome: Result<(), Failure>) {
-        if let Err(failure) = outcome {
-            self.system().0.counters.failures.fetch_add(1, Relaxed);
-            if let Some(suppressed) = self.system().0.failure_log.admit() {
-                error!(actor = %self.cell.name(), suppressed, "an actor failed in `{hook}`: {failure}");
-            }
-        }
-    }
-
     async fn restart(&mut self, actor: &mut Option<A>, failure: &Failure, delay: Duration) -> Step {
         if let Some(old) = actor {
             let outcome = guarded(|| old.restarting(self, failure)).await;
-            self.note("restarting", outcome);
+            report_hook(self.system(), &*self.cell, "restarting", outcome);
         }
         self.stop_children().await;
         self.discard(actor);
@@ -321,7 +303,7 @@ impl<A: Actor> Context<A> {
         self.close();
         if let Some(actor) = actor {
             let outcome = guarded(|| actor.stopping(self)).await;
-            self.note("stopping", outcome);
+            report_hook(self.system(), &*self.cell, "stopping", outcome);
         }
         if self.system().is_shutting_down() || self.is_finishing() {
             timeout(self.child_stop_timeout(), self.drain_children()).await.ok();
@@ -330,7 +312,7 @@ impl<A: Actor> Context<A> {
         self.stop_children().await;
         if let Some(actor) = actor {
             let outcome = guarded(|| actor.stopped(self)).await;
-            self.note("stopped", outcome);
+            report_hook(self.system(), &*self.cell, "stopped", outcome);
         }
         self.discard(actor);
         self.extras().reason = Some(reason);
@@ -345,7 +327,7 @@ impl<A: Actor> Context<A> {
         extras.watches.retain(|_, watch| watch.is_some());
         extras.receive_timeout = None;
         let awaited = extras.awaited.take();
-        self.note("drop", caught(|| drop((awaited, actor.take()))));
+        report_hook(self.system(), &*self.cell, "drop", caught(|| drop((awaited, actor.take()))));
     }
 
     /// Refuses all messages from now on, and makes dead letters of those that it has, unless a keeper takes them.
@@ -366,14 +348,14 @@ impl<A: Actor> Context<A> {
             return;
         }
         self.children().for_each(Pid::stop);
-        let patience = self.child_stop_timeout();
+        let limit = self.child_stop_timeout();
         self.cell.inbox.set_outliving(true);
-        while timeout(patience, self.outlive_children()).await.is_err() {
+        while timeout(limit, self.outlive_children()).await.is_err() {
             // A child that waits for its own children is about to kill those, and can then stop properly.
             let hung = self.children().filter(|child| child.0.as_local().is_none_or(|it| !it.is_outliving()));
             let children = hung.inspect(|child| child.kill()).count();
             self.note_progress(Progress::StopsChildren(children));
-            warn!(actor = %self.cell.name(), children, "children did not stop within {patience:?}, and are killed");
+            warn!(actor = %self.cell.name(), children, "children did not stop within {limit:?}, and are killed");
         }
         self.cell.inbox.set_outliving(false);
     }
@@ -416,5 +398,23 @@ impl<A: Actor> Context<A> {
                 self.extras().children.remove(&terminated.pid);
             }
         }
+    }
+}
+
+/// Counts, logs and publishes a failure.
+fn report(system: &System, actor: Pid, failure: &Failure, directive: Directive) {
+    system.0.counters.failures.fetch_add(1, Relaxed);
+    if let Some(suppressed) = system.0.failure_log.admit() {
+        error!(actor = %actor.name(), ?directive, suppressed, "an actor failed: {failure}");
+    }
+    system.events().publish(&SupervisionEvent { actor, failure: failure.clone(), directive });
+}
+
+/// A failure in a hook is only counted and logged. The stop or restart goes on.
+fn report_hook(system: &System, actor: &dyn Process, hook: &str, outcome: Result<(), Failure>) {
+    let Err(failure) = outcome else { return };
+    system.0.counters.failures.fetch_add(1, Relaxed);
+    if let Some(suppressed) = system.0.failure_log.admit() {
+        error!(actor = %actor.name(), suppressed, "an actor failed in `{hook}`: {failure}");
     }
 }

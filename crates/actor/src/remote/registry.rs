@@ -9,7 +9,7 @@ use super::Remote;
 use super::codec::{Codec, CodecError, Payload};
 use super::name::Name;
 use super::packet::Packet;
-use super::protocol::{PayloadType, Protocol};
+use super::protocol::{MessageType, PayloadType, Protocol};
 use crate::{Delivery, Pid, SendError};
 
 /// Hands a packet to a local actor of one message type.
@@ -76,11 +76,20 @@ impl Registry {
     /// Adds the payloads and answers of a protocol. Other nodes can then reach every actor with this message type.
     /// Adding it again changes nothing.
     pub fn protocol<M: Protocol>(&mut self) -> Result<(), RegistryError> {
+        self.add_types(type_name::<M>(), M::message_types())?;
+        self.protocols.insert(TypeId::of::<M>(), |remote, pid, packet| match pid.address::<M>() {
+            Some(address) => remote.decode_and_send(&address, packet),
+            None => Delivery::done(Err(remote.refuse(packet.clone(), SendError::Undecodable))),
+        });
+        Ok(())
+    }
+
+    fn add_types(&mut self, protocol: &'static str, messages: Vec<MessageType>) -> Result<(), RegistryError> {
         let mut types = self.types.clone();
         let mut names = BTreeSet::new();
-        for message in M::message_types() {
+        for message in messages {
             if !names.insert(message.payload.name.clone()) {
-                return Err(RegistryError::Ambiguous(message.payload.name, type_name::<M>()));
+                return Err(RegistryError::Ambiguous(message.payload.name, protocol));
             }
             for new in [message.payload].into_iter().chain(message.answer) {
                 let known = types.entry(new.name.clone()).or_insert_with(|| new.clone());
@@ -93,10 +102,6 @@ impl Registry {
             }
         }
         self.types = types;
-        self.protocols.insert(TypeId::of::<M>(), |remote, pid, packet| match pid.address::<M>() {
-            Some(address) => remote.decode_and_send(&address, packet),
-            None => Delivery::done(Err(remote.refuse(packet.clone(), SendError::Undecodable))),
-        });
         Ok(())
     }
 

@@ -10,11 +10,11 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
-use super::messages::Published;
+use super::messages::{Published, TopicMessage};
 use super::topic::Topic;
 use crate::exempt::exempt;
 use crate::remote::{Name, Payload, Protocol};
-use crate::{ASK_TIMEOUT, AskError, DeadLetter, SendError, System, Task};
+use crate::{ASK_TIMEOUT, Address, AskError, DeadLetter, SendError, System, Task};
 
 /// A batch is closed when it has this many bytes, so that it does not hold up a connection for long.
 const BATCH_BYTES: usize = 256 << 10;
@@ -127,14 +127,14 @@ struct Queued {
 impl<T: Protocol> Topic<T> {
     /// Starts a producer for this topic.
     pub fn producer(&self, batching: Batching) -> Producer<T> {
-        let system = self.cluster().system();
+        let system = self.cluster.system();
         let (queue, queued) = mpsc::channel(batching.queue_capacity.clamp(1, Semaphore::MAX_PERMITS));
-        let topic = self.clone();
+        let topic = self.address.clone();
         let (end, ended) = oneshot::channel();
         let task = system.spawn_task(async move {
             let _ = end.send(produce(&topic, queued, batching).await);
         });
-        let losses = Arc::new(Losses { system: system.clone(), target: self.target().clone() });
+        let losses = Arc::new(Losses { system: system.clone(), target: self.target.clone() });
         Producer { topic: self.clone(), losses, queue, ended, _task: task.into() }
     }
 }
@@ -182,8 +182,8 @@ impl<T: Protocol> Producer<T> {
 }
 
 /// The producer's task.
-async fn produce<T: Protocol>(
-    topic: &Topic<T>,
+async fn produce(
+    topic: &Address<TopicMessage>,
     mut queue: mpsc::Receiver<Queued>,
     batching: Batching,
 ) -> Result<(), ProduceError> {
@@ -194,7 +194,8 @@ async fn produce<T: Protocol>(
                 break;
             }
             let payloads = batch.iter().map(|queued| queued.payload.clone()).collect();
-            let outcome = topic.publish_encoded(payloads).timeout(batching.timeout).await;
+            let publish = topic.ask(|reply| TopicMessage::Publish { batch: payloads, reply });
+            let outcome = publish.timeout(batching.timeout).await;
             let decision = outcome.err().map(|error| (batching.on_error)(error, failures));
             if let Some(OnError::Retry(pause)) = decision {
                 sleep(pause).await;

@@ -7,14 +7,15 @@ use super::messages::{KIND, Published, SubscribeError, TopicMessage};
 use super::subscribers::TopicSubscription;
 use crate::cluster::Cluster;
 use crate::remote::{MessageType, Name, Payload, Protocol};
-use crate::{Address, Ask, AskError, Envelope, SendError};
+use crate::{Address, AskError, Envelope, SendError};
 
 /// A topic whose messages have the type `T`. It is cheap to clone. The [module](super) has an example.
 pub struct Topic<T> {
-    cluster: Cluster,
+    pub(super) cluster: Cluster,
     name: Name,
-    target: Name,
-    address: Address<TopicMessage>,
+    /// What dead letters name as their target.
+    pub(super) target: Name,
+    pub(super) address: Address<TopicMessage>,
     message_type: PhantomData<fn(T)>,
 }
 
@@ -44,7 +45,7 @@ impl<T: Protocol> Topic<T> {
     /// message between nodes. A [`Producer`](super::Producer) makes batches for you.
     pub async fn publish_all(&self, messages: impl IntoIterator<Item = T>) -> Result<Published, AskError> {
         let batch = messages.into_iter().map(|message| self.encode(message)).collect::<Result<_, _>>()?;
-        self.publish_encoded(batch).await
+        self.address.ask(|reply| TopicMessage::Publish { batch, reply }).await
     }
 
     /// Subscribes an actor of this member. It gets each message that is published after this has returned.
@@ -83,24 +84,11 @@ impl<T: Protocol> Topic<T> {
         Ok(self.address.ask(|reply| TopicMessage::Unsubscribe { subscriber, reply }).await??)
     }
 
-    pub(super) fn cluster(&self) -> &Cluster {
-        &self.cluster
-    }
-
-    /// What dead letters name as their target.
-    pub(super) fn target(&self) -> &Name {
-        &self.target
-    }
-
     /// A message that can't be encoded is a dead letter. So is a request, since many can't share one reply.
     pub(super) fn encode(&self, message: T) -> Result<Payload, SendError> {
         let remote = self.cluster.remote();
         let packet = remote.encode(&self.target, Envelope::new(message))?;
         if packet.reply_to.is_some() { Err(remote.refuse(packet, SendError::Unencodable)) } else { Ok(packet.payload) }
-    }
-
-    pub(super) fn publish_encoded(&self, batch: Vec<Payload>) -> Ask<Published> {
-        self.address.ask(|reply| TopicMessage::Publish { batch, reply })
     }
 }
 
