@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use super::host::{Host, Limits, Spawn};
 use super::kind::Kind;
 use super::membership::{Membership, MembershipError, Provider, Settings};
 use super::placement::Placement;
-use super::{Cluster, Duties, Shared, summary};
+use super::{Cluster, Shared, summary};
 use crate::actor::Actor;
 use crate::lock;
 use crate::remote::{Protocol, Remote};
@@ -115,8 +115,8 @@ impl ClusterBuilder {
             .map_err(|_| MembershipError::Invalid("this node is a member of a cluster already".to_owned()))?;
         let summary_store = self.provider.summary_store();
         let membership = Membership::start(self.remote, self.provider, self.settings, names).await?;
-        let (duties, subscribers) = Default::default();
-        let cluster = Cluster(Arc::new(Shared { host, membership, subscribers, duties }));
+        let shared = Shared { host, membership, subscribers: Arc::default(), duties: Mutex::default() };
+        let cluster = Cluster(Arc::new(shared));
         cluster.remote().set_virtual_actors(Arc::<Shared>::downgrade(&cluster.0));
         let kinds = self.kinds.into_iter().map(|(name, prepared)| (name, prepared(cluster.clone()))).collect();
         let mut tasks = vec![cluster.0.host.open(cluster.membership().clone(), kinds)];
@@ -124,9 +124,10 @@ impl ClusterBuilder {
             let publish = summary::publish(cluster.system().clone(), Arc::downgrade(&cluster.0), store);
             tasks.push(cluster.system().spawn_task(publish).into());
         }
-        let mut services: Vec<_> = self.services.into_iter().map(|start| start(&cluster)).collect();
-        services.push(Box::new(cluster.end_with_system_or_node()));
-        *lock(&cluster.0.duties) = Some(Duties { _tasks: tasks, _serving: serving, _services: services });
+        let mut duties: Vec<Box<dyn Send>> = vec![Box::new(tasks), Box::new(serving)];
+        duties.extend(self.services.into_iter().map(|start| start(&cluster)));
+        duties.push(Box::new(cluster.end_with_system_or_node()));
+        *lock(&cluster.0.duties) = Some(duties);
         Ok(cluster)
     }
 }

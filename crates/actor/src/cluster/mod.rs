@@ -125,7 +125,7 @@ use crate::delivery::Delivery;
 use crate::epoch::Epoch;
 use crate::lock;
 use crate::pid::Pid;
-use crate::remote::{ANY_INCARNATION, Format, Name, Packet, Payload, Protocol, Remote, Serving};
+use crate::remote::{ANY_INCARNATION, Format, Name, Packet, Payload, Protocol, Remote};
 use crate::system::{System, Task};
 
 /// This node as a member of a cluster. It is cheap to clone.
@@ -141,16 +141,8 @@ struct Shared {
     host: Arc<Host>,
     membership: Membership,
     subscribers: Arc<pubsub::Subscribers>,
-    /// `None` once it has left.
-    duties: Mutex<Option<Duties>>,
-}
-
-/// What ends when the member leaves.
-struct Duties {
-    _tasks: Vec<Task>,
-    _serving: [Serving; 3],
-    /// What topics, singletons and reminders run.
-    _services: Vec<Box<dyn Send>>,
+    /// The guards of its tasks and services. `None` once it has left.
+    duties: Mutex<Option<Vec<Box<dyn Send>>>>,
 }
 
 /// A virtual actor that runs on this member.

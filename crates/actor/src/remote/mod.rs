@@ -275,7 +275,7 @@ impl Remote {
     }
 
     /// Runs a task until it ends or the node has shut down.
-    pub(crate) fn spawn_task(&self, task: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn spawn_task(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
         let mut has_shut_down = self.0.tasks.subscribe();
         self.spawn_lasting_task(async move {
             tokio::select! {
@@ -283,7 +283,7 @@ impl Remote {
                 _ = has_shut_down.wait_for(|it| *it) => {}
                 () = task => {}
             }
-        });
+        })
     }
 
     #[expect(clippy::disallowed_methods, reason = "a library must not abort its program")]

@@ -27,8 +27,6 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use futures_util::FutureExt;
-use futures_util::future::{AbortHandle, abortable};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
@@ -40,7 +38,7 @@ use super::membership::{Membership, MembershipError, Standing, View};
 use crate::encoding::{self, json};
 use crate::remote::housekeeping::GOSSIP;
 use crate::remote::{Packet, Protocol, Remote, Serving};
-use crate::{Delivery, lock};
+use crate::{Delivery, Task, lock};
 
 /// The time between rounds, as in Proto.Actor.
 const ROUND: Duration = Duration::from_millis(300);
@@ -60,7 +58,7 @@ pub struct Gossip(Arc<Running>);
 
 struct Running {
     shared: Arc<Shared>,
-    task: AbortHandle,
+    _task: Task,
     _serving: Serving,
 }
 
@@ -104,9 +102,8 @@ impl Gossip {
         let receiver = Arc::clone(&shared);
         let serving = remote.serve(GOSSIP, move |_, packet| receiver.receive(packet));
         let _serving = serving.map_err(|_| MembershipError::Invalid("this node already gossips".into()))?;
-        let (run, task) = abortable(Arc::clone(&shared).run());
-        remote.spawn_task(run.map(drop));
-        Ok(Self(Arc::new(Running { shared, task, _serving })))
+        let _task = remote.spawn_task(Arc::clone(&shared).run()).into();
+        Ok(Self(Arc::new(Running { shared, _task, _serving })))
     }
 
     /// Sets this member's value for a key. It keeps its values when it returns from an eviction.
@@ -235,12 +232,6 @@ impl Shared {
         if let Some(node) = node {
             let _ = self.remote.address(node, GOSSIP).try_tell(message);
         }
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        self.task.abort();
     }
 }
 

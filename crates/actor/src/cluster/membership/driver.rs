@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use futures_util::future::{AbortHandle, BoxFuture, abortable, join};
+use futures_util::future::{BoxFuture, join};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -18,7 +18,7 @@ use super::settings::Settings;
 use super::view::{MEMBERS_MAX, Member, Standing};
 use crate::remote::housekeeping::HEARTBEATS;
 use crate::remote::{Name, Packet, PeerEvent, Remote, Serving};
-use crate::{Delivery, SendError, Subscription, lock};
+use crate::{Delivery, SendError, Subscription, Task, lock};
 
 /// How many events may wait for the machine: several heartbeats from each member.
 const EVENTS_MAX: usize = 8 * MEMBERS_MAX;
@@ -38,7 +38,7 @@ const DISCOVER_TIMEOUT: Duration = Duration::from_secs(30);
 /// The handle of the task. Dropping it ends the task.
 pub(super) struct Driver {
     shared: Arc<Shared>,
-    task: AbortHandle,
+    _task: Task,
 }
 
 struct Shared {
@@ -89,9 +89,8 @@ impl Driver {
             has_ended: watch::Sender::new(false),
             problems: Mutex::default(),
         });
-        let (run, task) = abortable(Arc::clone(&shared).run(machine, inbox));
-        remote.spawn_task(run.map(drop));
-        Ok(Self { shared, task })
+        let _task = remote.spawn_task(Arc::clone(&shared).run(machine, inbox)).into();
+        Ok(Self { shared, _task })
     }
 
     pub(super) fn standing(&self) -> watch::Receiver<Standing> {
@@ -123,7 +122,6 @@ impl Driver {
 
 impl Drop for Driver {
     fn drop(&mut self) {
-        self.task.abort();
         self.shared.end_feeds();
     }
 }
