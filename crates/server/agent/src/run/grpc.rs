@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::client::conn::http2;
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderValue, TE, USER_AGENT};
@@ -15,7 +16,7 @@ use hyper::{Method, Request, Uri};
 use hyper_util::rt::TokioIo;
 use prost::Message as _;
 use quorate_base::Host;
-use tokio::io::{AsyncRead, AsyncWrite};
+use quorate_base::network::Stream;
 
 use super::tls::{Alpn, TlsConfigs};
 use super::{critical, dial, exchange, passing};
@@ -45,14 +46,14 @@ async fn ask(tls: &TlsConfigs, host: &Host, check: &Grpc) -> Result<(), String> 
     let address = check.address();
     let stream = dial::tcp(address).await.map_err(|problem| unavailable(&problem))?;
     match &check.tls {
-        None => call(stream, "http", host, check).await,
+        None => call(Box::new(stream), "http", host, check).await,
         Some(how) => {
             let name = dial::host(address)?;
             let stream = tls
                 .connect(stream, name, how, Alpn::Http2)
                 .await
                 .map_err(|problem| unavailable(&format!("authentication handshake failed: {problem}")))?;
-            call(stream, "https", host, check).await
+            call(Box::new(stream), "https", host, check).await
         }
     }
 }
@@ -72,16 +73,12 @@ impl<F: Future<Output = ()> + Send + 'static> Executor<F> for HostExecutor {
     }
 }
 
-async fn call(
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    scheme: &str,
-    host: &Host,
-    check: &Grpc,
-) -> Result<(), String> {
+/// The stream is boxed, so that the HTTP/2 client is compiled only once.
+async fn call(stream: Box<dyn Stream>, scheme: &str, host: &Host, check: &Grpc) -> Result<(), String> {
     let (mut sender, connection) =
         http2::handshake(HostExecutor(host.clone()), TokioIo::new(stream)).await.map_err(broken)?;
     let request = request(scheme, check)?;
-    exchange::while_connected(connection, async {
+    exchange::while_connected(connection.boxed(), async {
         let (head, body) = sender.send_request(request).await.map_err(broken)?.into_parts();
         if !head.status.is_success() {
             return Err(format!(
