@@ -1,9 +1,7 @@
 //! Names of nodes, actors and payload types, and the plain name of an actor that can travel inside a message.
 
 use std::borrow::Borrow;
-use std::cmp::Ordering;
 use std::fmt;
-use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -12,7 +10,7 @@ use smol_str::SmolStr;
 
 /// A string that is cheap to clone. Every message carries a few. A short one is stored in place, and a long one is
 /// shared.
-#[derive(Clone)]
+#[derive(Clone, Eq, PartialOrd, Ord, Hash)]
 pub struct Name(SmolStr);
 
 impl Name {
@@ -119,26 +117,6 @@ impl From<&Name> for Name {
 impl<T: AsRef<str> + ?Sized> PartialEq<T> for Name {
     fn eq(&self, other: &T) -> bool {
         self.as_str() == other.as_ref()
-    }
-}
-
-impl Eq for Name {}
-
-impl PartialOrd for Name {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Name {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.as_str().cmp(other)
-    }
-}
-
-impl Hash for Name {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.as_str().hash(state);
     }
 }
 

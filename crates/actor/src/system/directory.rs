@@ -40,6 +40,7 @@ pub(crate) enum Name {
 
 pub(crate) struct Directory(Mutex<Tables>);
 
+#[derive(Default)]
 struct Tables {
     slots: Vec<Option<Pid>>,
     free: Vec<u32>,
@@ -50,8 +51,7 @@ struct Tables {
 
 impl Directory {
     pub(super) fn new(serial: u32) -> Self {
-        let (slots, free, names) = Default::default();
-        Self(Mutex::new(Tables { slots, free, names, serial, is_closed: false }))
+        Self(Mutex::new(Tables { serial, ..Tables::default() }))
     }
 
     /// Adds the actor that `make` returns for an id and a name. An anonymous one gets no name.

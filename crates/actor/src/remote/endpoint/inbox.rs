@@ -26,6 +26,7 @@ struct Parked {
     bytes: usize,
 }
 
+#[derive(Default)]
 pub(super) struct Inbox {
     pause_bytes: usize,
     bytes_max: usize,
@@ -44,10 +45,7 @@ impl Inbox {
             pause_bytes: settings.window_bytes / PAUSE_AT_ONE_IN,
             bytes_max: settings.parked_bytes_max,
             urgent_bytes_max: settings.parked_bytes_max.saturating_add(beyond_credit),
-            targets: BTreeMap::new(),
-            bytes: 0,
-            paused: BTreeSet::new(),
-            have_pauses_changed: false,
+            ..Self::default()
         }
     }
 

@@ -93,6 +93,7 @@ struct Peer {
     inbox: Mutex<Inbox>,
 }
 
+#[derive(Default)]
 struct Shared {
     outbox: Outbox,
     offers: VecDeque<Offer>,
@@ -108,8 +109,9 @@ struct Shared {
     waker: Option<Waker>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
+    #[default]
     Serving,
     /// The node shuts down. The endpoint says goodbye when its outbox is empty.
     Draining,
@@ -184,16 +186,7 @@ fn find_or_start(remote: &Remote, node: &str, source: Source) -> Option<Arc<Peer
     if source == Source::Hearsay {
         table.strangers.insert(node.into());
     }
-    let shared = Shared {
-        outbox: Outbox::new(remote.settings()),
-        offers: VecDeque::new(),
-        stage: Stage::Serving,
-        is_wanted: false,
-        is_down: false,
-        have_blocks_changed: false,
-        incarnation: None,
-        waker: None,
-    };
+    let shared = Shared { outbox: Outbox::new(remote.settings()), ..Shared::default() };
     let inbox = Mutex::new(Inbox::new(remote.settings()));
     let peer = Arc::new(Peer { node: node.into(), shared: Mutex::new(shared), inbox });
     table.peers.insert(peer.node.clone(), peer.clone());

@@ -108,6 +108,7 @@ pub(super) enum Admission {
     Full(Box<Packet>),
 }
 
+#[derive(Default)]
 pub(super) struct Outbox {
     queue_bytes: usize,
     answer_bytes_max: usize,
@@ -135,19 +136,7 @@ impl Outbox {
         Self {
             queue_bytes: settings.queue_bytes,
             answer_bytes_max: settings.message_bytes_max.max(settings.queue_bytes).saturating_mul(LARGEST_ANSWERS_MAX),
-            urgent: Queue::default(),
-            ordinary: Queue::default(),
-            answers: Queue::default(),
-            signals: Signals::default(),
-            deferred: BTreeMap::new(),
-            deferred_len: 0,
-            urgent_waiters: Waiters::new(),
-            ordinary_waiters: Waiters::new(),
-            last_ticket: 0,
-            held: BTreeMap::new(),
-            held_bytes: 0,
-            credit: 0,
-            is_resend_due: false,
+            ..Self::default()
         }
     }
 
