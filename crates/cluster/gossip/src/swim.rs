@@ -128,8 +128,6 @@ pub struct Swim {
     next_round: Option<Duration>,
     next_exchange: Duration,
     ack_payload: Bytes,
-    /// Whether every member seen so far can read checksums.
-    all_read_checksums: bool,
     counters: Counters,
     effects: VecDeque<Effect>,
     /// The next deadline, in the clock's time.
@@ -171,7 +169,6 @@ impl Swim {
             next_round: None,
             next_exchange: now + random.part_of(config.push_pull_interval),
             ack_payload: Bytes::new(),
-            all_read_checksums: true,
             counters: Counters::default(),
             effects: VecDeque::new(),
             due: None,
@@ -359,12 +356,6 @@ impl Swim {
     /// The number of members that are alive or suspects, including this one.
     pub fn present(&self) -> usize {
         self.table.present()
-    }
-
-    /// Whether packets may have a checksum ([`Options::checksum`](crate::wire::Options::checksum)): all members so far
-    /// could read it. Those of memberlist before 2017 can't.
-    pub fn all_read_checksums(&self) -> bool {
-        self.all_read_checksums
     }
 
     /// This member's health score: 0 is healthy.

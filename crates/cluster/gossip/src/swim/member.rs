@@ -52,11 +52,6 @@ impl Profile {
     pub(super) fn sends_nacks(&self) -> bool {
         self.versions[1] >= 4
     }
-
-    /// Whether it understands a packet with a checksum.
-    pub(super) fn reads_checksums(&self) -> bool {
-        self.versions[1] >= 5
-    }
 }
 
 /// A member, as this one sees it.

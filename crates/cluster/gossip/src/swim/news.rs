@@ -3,11 +3,10 @@
 //! News has an incarnation, which only the member itself raises. Older news is ignored, so it does not matter in which
 //! order, how often, or from whom it arrives. What is news is passed on.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::effect::{Effect, Event};
-use super::member::{Member, Profile, understand_each_other};
+use super::member::{Member, understand_each_other};
 use super::suspicion::Limits;
 use super::table::{Entry, moment};
 use super::{Presence, Swim, config};
@@ -55,7 +54,7 @@ impl Swim {
             self.forget_one(&oldest);
         }
         let now = moment(self.clock.now());
-        let profile = self.keep(alive);
+        let profile = (self.owner.keep)(alive);
         match self.table.add(profile, alive.incarnation, now) {
             Some(place) => {
                 self.counters.heard_alive += 1;
@@ -92,7 +91,7 @@ impl Swim {
         let since = self.table.get(place).since;
         self.table.get_mut(place).incarnation = alive.incarnation;
         if changes {
-            self.table.get_mut(place).profile = self.keep(alive);
+            self.table.get_mut(place).profile = (self.owner.keep)(alive);
         }
         if condition != Condition::Alive {
             place = self.table.set_condition(place, Condition::Alive, moment(self.clock.now()));
@@ -107,12 +106,6 @@ impl Swim {
             self.report(Event::Changed(member));
         }
         self.pass_on(&alive.node, Message::Alive(alive.clone()), audience);
-    }
-
-    fn keep(&mut self, alive: &Alive) -> Arc<Profile> {
-        let profile = (self.owner.keep)(alive);
-        self.all_read_checksums &= profile.reads_checksums();
-        profile
     }
 
     /// A member has joined or rejoined, and is in the table.

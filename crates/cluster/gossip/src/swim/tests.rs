@@ -3,7 +3,7 @@
 mod table;
 
 use super::{Class, Config, MEMBERS_MAX, Owner};
-use crate::wire::message::{Alive, Condition, Exchange, Message, NodeState};
+use crate::wire::message::{Alive, Condition, Exchange, NodeState};
 use table::{Table, address, alive};
 
 #[test]
@@ -201,15 +201,6 @@ fn an_outdated_death_does_not_shorten_the_time_to_contradict() {
         let after: u64 = log.last().unwrap().split_once(' ').unwrap().0.parse().unwrap();
         assert!((expected..expected + 100).contains(&after), "{after}");
     }
-}
-
-#[test]
-fn a_member_that_knows_no_checksums_is_noticed() {
-    let mut table = Table::with(&["b"]);
-    assert!(table.swim.all_read_checksums());
-    let old = Alive { versions: [1, 4, 2, 2, 4, 4], ..alive("old", 1) };
-    table.swim.receive(table.now, table::address("b"), &[Message::Alive(old)]);
-    assert!(!table.swim.all_read_checksums());
 }
 
 #[test]

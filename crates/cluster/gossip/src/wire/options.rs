@@ -17,7 +17,7 @@ pub struct Options {
     /// Whether to encrypt, once there are keys. Off until all members have them.
     pub verify_outgoing: bool,
     /// Whether packets that are not encrypted have a checksum. UDP's own is weak, and damaged gossip has been seen in
-    /// the field. Off if there are members that can't read it: [`Swim::all_read_checksums`](crate::swim::Swim) knows.
+    /// the field. Members can read it from version 5 of memberlist's protocol on.
     pub checksum: bool,
 }
 

@@ -3,7 +3,7 @@
 //! ```text
 //! 244 · length · label            if the pool has a label
 //! 1 · nonce (12) · … · tag (16)   if it is encrypted; the label is authenticated with it
-//! 12 · checksum (4) · …           otherwise: CRC-32, if all members can read it
+//! 12 · checksum (4) · …           otherwise: CRC-32, unless the options turn it off
 //! 9 · {Algo, Buf}                 if compressing made it shorter
 //! 7 · count · lengths (2 each) · messages, or a single message
 //! ```
