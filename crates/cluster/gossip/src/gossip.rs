@@ -97,12 +97,6 @@ impl Gossip {
         self.shared.join(address, turn).await
     }
 
-    /// Joins a pool, and also receives earlier events, as far as the others remember them.
-    pub async fn join_with_history(&self, address: SocketAddr) -> Result<(), JoinError> {
-        self.shared.with_pool(|pool, _| pool.want_history());
-        self.join(address).await
-    }
-
     /// Lists some live members of the pool at this address, which learns nothing about this one.
     pub fn preview(&self, address: SocketAddr) -> Preview<'_> {
         Box::pin(self.shared.preview(address))

@@ -84,11 +84,6 @@ impl Pool {
         self.settle(now);
     }
 
-    /// When this member first joins, it will also hear earlier events, as far as the others remember them.
-    pub fn want_history(&mut self) {
-        self.knows_events = true;
-    }
-
     fn take_over(&mut self, now: Duration, state: State) {
         // These are the clocks' next times.
         let times = [state.time, state.event_time, state.query_time].map(|time| time.saturating_sub(1));

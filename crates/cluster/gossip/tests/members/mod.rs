@@ -243,7 +243,7 @@ async fn the_loser_of_a_conflict_learns_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_newcomer_can_ask_for_what_happened_before() {
+async fn only_a_member_that_was_in_a_pool_hears_earlier_events() {
     let network = MemoryNetwork::new(7);
     let machines = pool(&network, 2, |_| {}).await;
     // Together they are longer than what is encoded without a thread of its own.
@@ -252,16 +252,17 @@ async fn a_newcomer_can_ask_for_what_happened_before() {
         let event = quorate_gossip::wire::serf::Event { name: format!("event-{number}"), payload };
         machines[0].gossip().fire(event).unwrap();
     }
+    let mut elsewhere = Machine::new(&network, 7);
+    let settings = elsewhere.settings();
+    elsewhere.start(settings);
     for (number, expected) in [(8, 0), (9, 60)] {
         let mut newcomer = Machine::new(&network, number);
         let settings = newcomer.settings();
         newcomer.start(settings);
-        let (gossip, to) = (newcomer.gossip(), machines[0].address());
-        if expected == 0 {
-            gossip.join(to).await.unwrap()
-        } else {
-            gossip.join_with_history(to).await.unwrap()
+        if expected > 0 {
+            newcomer.gossip().join(elsewhere.address()).await.unwrap();
         }
+        newcomer.gossip().join(machines[0].address()).await.unwrap();
         sleep(Duration::from_secs(1)).await;
         assert_eq!(newcomer.events.lock().unwrap().len(), expected);
     }
