@@ -20,6 +20,7 @@ use futures_util::future::{BoxFuture, ready};
 use quorate_base::Host;
 use quorate_gossip::keyring::Key;
 use quorate_gossip::pool::{Ask, Asked};
+use quorate_gossip::wire::serf::Question::{InstallKey, ListKeys, RemoveKey, UseKey};
 use quorate_gossip::wire::serf::{Event, Tags};
 use quorate_gossip::{Gossip, KeyReport, Owner, Response, Settings};
 use tokio::sync::mpsc;
@@ -136,10 +137,10 @@ async fn run(gossip: &Gossip, words: &[&str]) -> Result<(), Failure> {
             gossip.fire(Event { name: (*name).to_owned(), payload: text.join(" ").into() }).map(|_| ())?
         }
         ["ask", name, text @ ..] => ask(gossip, name, text.join(" ")).await?,
-        ["keys"] => show(&gossip.list_keys(0).await?)?,
-        ["install-key", key] => show(&gossip.install_key(&Key::from_base64(key)?, 0).await?)?,
-        ["use-key", key] => show(&gossip.use_key(&Key::from_base64(key)?, 0).await?)?,
-        ["remove-key", key] => show(&gossip.remove_key(&Key::from_base64(key)?, 0).await?)?,
+        ["keys"] => show(&gossip.ask_about_keys(ListKeys, None, 0).await?)?,
+        ["install-key", key] => show(&gossip.ask_about_keys(InstallKey, Some(&Key::from_base64(key)?), 0).await?)?,
+        ["use-key", key] => show(&gossip.ask_about_keys(UseKey, Some(&Key::from_base64(key)?), 0).await?)?,
+        ["remove-key", key] => show(&gossip.ask_about_keys(RemoveKey, Some(&Key::from_base64(key)?), 0).await?)?,
         ["time", one, other] => {
             println!("{:?}", gossip.round_trip_time(one, other).ok_or("not known yet")?);
         }

@@ -227,28 +227,9 @@ impl Gossip {
         self.shared.with_pool(|pool, now| pool.expel(now, &name.into()));
     }
 
-    /// Installs a decryption key on all members. As with the next three, each answer comes directly and through
+    /// Asks all members to install, use or remove `key`, or to list their keys. Each answer comes directly and through
     /// `relay_factor` others.
-    pub async fn install_key(&self, key: &Key, relay_factor: u8) -> Result<KeyReport, AskError> {
-        self.ask_about_keys(Question::InstallKey, Some(key), relay_factor).await
-    }
-
-    /// Makes all members encrypt with an installed key.
-    pub async fn use_key(&self, key: &Key, relay_factor: u8) -> Result<KeyReport, AskError> {
-        self.ask_about_keys(Question::UseKey, Some(key), relay_factor).await
-    }
-
-    /// Removes a key from all members.
-    pub async fn remove_key(&self, key: &Key, relay_factor: u8) -> Result<KeyReport, AskError> {
-        self.ask_about_keys(Question::RemoveKey, Some(key), relay_factor).await
-    }
-
-    /// Asks all members which keys they have.
-    pub async fn list_keys(&self, relay_factor: u8) -> Result<KeyReport, AskError> {
-        self.ask_about_keys(Question::ListKeys, None, relay_factor).await
-    }
-
-    async fn ask_about_keys(
+    pub async fn ask_about_keys(
         &self,
         question: Question,
         key: Option<&Key>,

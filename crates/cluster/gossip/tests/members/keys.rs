@@ -7,6 +7,7 @@ use quorate_base::MemoryNetwork;
 use quorate_gossip::Settings;
 use quorate_gossip::keyring::{Key, Keyring};
 use quorate_gossip::wire::Options;
+use quorate_gossip::wire::serf::Question::{InstallKey, ListKeys, RemoveKey, UseKey};
 use quorate_gossip::wire::serf::Status;
 use tokio::time::sleep;
 
@@ -30,13 +31,13 @@ async fn a_key_is_replaced_under_traffic() {
         }
     };
     let change = async {
-        let installed = gossip.install_key(&key(2), 3).await.unwrap();
+        let installed = gossip.ask_about_keys(InstallKey, Some(&key(2)), 3).await.unwrap();
         assert_eq!((installed.members, installed.answers, installed.failures.len()), (10, 10, 0), "{installed:?}");
-        let used = gossip.use_key(&key(2), 3).await.unwrap();
+        let used = gossip.ask_about_keys(UseKey, Some(&key(2)), 3).await.unwrap();
         assert!(used.failures.is_empty(), "{used:?}");
-        let removed = gossip.remove_key(&key(1), 3).await.unwrap();
+        let removed = gossip.ask_about_keys(RemoveKey, Some(&key(1)), 3).await.unwrap();
         assert!(removed.failures.is_empty(), "{removed:?}");
-        let listed = gossip.list_keys(3).await.unwrap();
+        let listed = gossip.ask_about_keys(ListKeys, None, 3).await.unwrap();
         assert_eq!(listed.keys, [(key(2).to_base64(), 10)].into());
         assert_eq!(listed.primary_keys, listed.keys);
     };
@@ -56,15 +57,15 @@ async fn a_report_names_each_member_that_failed() {
     let machines = pool(&network, 4, |settings| settings.key = Some(key(1))).await;
     machines[1].disk.cut_power_after(0);
     machines[2].disk.set_hook(|_, _| Err(std::io::Error::other("no space is left")));
-    let report = machines[0].gossip().install_key(&key(2), 0).await.unwrap();
+    let report = machines[0].gossip().ask_about_keys(InstallKey, Some(&key(2)), 0).await.unwrap();
     let failures: Vec<String> = report.failures.iter().map(|(node, why)| format!("{node}: {why}")).collect();
     let expected = ["node-2: it did not answer in time", "node-3: the keys can't be saved: no space is left"];
     assert_eq!(failures, expected);
     // A key that was not saved is not used either.
-    let listed = machines[0].gossip().list_keys(0).await.unwrap();
+    let listed = machines[0].gossip().ask_about_keys(ListKeys, None, 0).await.unwrap();
     assert_eq!(listed.keys[&key(2).to_base64()], 2);
 
-    let report = machines[0].gossip().remove_key(&key(1), 0).await.unwrap();
+    let report = machines[0].gossip().ask_about_keys(RemoveKey, Some(&key(1)), 0).await.unwrap();
     let reason = "this is the primary key; make a different key primary first";
     assert_eq!(report.failures[&**machines[3].gossip().name()], reason);
 }
@@ -79,7 +80,7 @@ async fn a_member_that_the_rumour_has_missed_is_asked_again() {
         assert_eq!(machines[0].gossip().statistics().waiting, [0; 3], "the rumour is over");
         network.mend();
     };
-    let (report, ()) = tokio::join!(machines[0].gossip().list_keys(0), mend);
+    let (report, ()) = tokio::join!(machines[0].gossip().ask_about_keys(ListKeys, None, 0), mend);
     assert_eq!(report.unwrap().answers, 2);
 }
 
@@ -100,7 +101,7 @@ async fn members_with_and_without_keys_say_why_they_do_not_understand_each_other
         has a gossip key";
     assert_eq!(join(one, two).await, expected);
 
-    let report = two.gossip().install_key(&key(1), 0).await.unwrap();
+    let report = two.gossip().ask_about_keys(InstallKey, Some(&key(1)), 0).await.unwrap();
     assert_eq!(
         report.failures[&**two.gossip().name()],
         "this member does not encrypt gossip; start it with a key first"

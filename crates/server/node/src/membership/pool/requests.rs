@@ -3,6 +3,7 @@
 use quorate_gossip::Gossip;
 use quorate_gossip::keyring::Key;
 use quorate_gossip::pool::UnknownMember;
+use quorate_gossip::wire::serf::Question;
 use quorate_protocol::tags::Member;
 use quorate_protocol::{AclFilter, KeyRequest, Permissions, PoolReply, PoolRequest, PoolStatistics, Refusal};
 
@@ -61,12 +62,13 @@ pub(crate) fn acl_filtered(permissions: &Permissions, members: impl Iterator<Ite
 
 async fn ask_about_keys(gossip: &Gossip, request: &KeyRequest, relay_factor: u8) -> Result<PoolReply, Refusal> {
     let key = |text: &str| Key::from_base64(text).map_err(|error| Refusal::Other(error.to_string()));
-    let report = match request {
-        KeyRequest::List => gossip.list_keys(relay_factor).await,
-        KeyRequest::Install(text) => gossip.install_key(&key(text)?, relay_factor).await,
-        KeyRequest::Use(text) => gossip.use_key(&key(text)?, relay_factor).await,
-        KeyRequest::Remove(text) => gossip.remove_key(&key(text)?, relay_factor).await,
+    let (question, key) = match request {
+        KeyRequest::List => (Question::ListKeys, None),
+        KeyRequest::Install(text) => (Question::InstallKey, Some(key(text)?)),
+        KeyRequest::Use(text) => (Question::UseKey, Some(key(text)?)),
+        KeyRequest::Remove(text) => (Question::RemoveKey, Some(key(text)?)),
     };
+    let report = gossip.ask_about_keys(question, key.as_ref(), relay_factor).await;
     report.map(PoolReply::Keys).map_err(|error| Refusal::Other(error.to_string()))
 }
 
