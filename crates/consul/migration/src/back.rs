@@ -60,7 +60,9 @@ impl<C: Cluster> Run<'_, C> {
     async fn hand_back(&mut self, overview: &Overview) -> Result<Duration, Error> {
         self.require_ready(overview).await.map_err(|error| match error {
             // Consul was sent nothing, so it need not be emptied.
-            Error::Failed(reason) if overview.phase == Phase::Quorate => Error::Obstacles(vec![reason]),
+            Error::Failed(reason) | Error::Finished(reason) if overview.phase == Phase::Quorate => {
+                Error::Obstacles(vec![reason])
+            }
             error => error,
         })?;
         if overview.phase == Phase::Quorate && overview.lock_delay_ms > LOCK_DELAY_MS_MAX {

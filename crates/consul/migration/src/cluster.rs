@@ -76,6 +76,9 @@ pub enum Error {
     /// A step failed.
     #[error("{0}")]
     Failed(String),
+    /// A step was refused, because the migration is finished.
+    #[error("{0}")]
+    Finished(String),
 }
 
 /// How many names a message lists. A cluster may have thousands of agents.

@@ -9,7 +9,7 @@ mod text;
 use std::time::Duration;
 
 use quorate_migration::{Assessment, Cluster as _, Error, Options, Run};
-use quorate_protocol::migration::{FINISHED, HOLD_MS_MAX, Kind};
+use quorate_protocol::migration::{HOLD_MS_MAX, Kind};
 use quorate_scripts::child::Shutdown;
 use quorate_state::Phase;
 
@@ -46,7 +46,7 @@ pub(super) async fn run(command: MigrateCommand) -> Result<(), Failure> {
 async fn status(flags: &MigrateFlags) -> Result<(), Failure> {
     let servers = Servers::connect(flags, None).await?;
     let overview = match quorate_migration::examined_overview(&servers).await {
-        Err(error) if is_finished(&error) => return print(text::FINISHED),
+        Err(Error::Finished(_)) => return print(text::FINISHED),
         overview => overview?,
     };
     let running = overview.members.iter().filter(|member| member.kind == Kind::ConsulServer && member.is_alive);
@@ -86,14 +86,10 @@ async fn abort(flags: &MigrateFlags) -> Result<(), Failure> {
 async fn finish(flags: &MigrateFlags) -> Result<(), Failure> {
     let servers = Servers::connect(flags, None).await?;
     match quorate_migration::ready_to_finish(&servers).await {
-        Err(error) if is_finished(&error) => {}
+        Err(Error::Finished(_)) => {}
         epoch => servers.finish(epoch?).await?,
     }
     print(text::FINISHED)
-}
-
-fn is_finished(error: &Error) -> bool {
-    matches!(error, Error::Failed(reason) if reason.contains(FINISHED))
 }
 
 async fn move_to(goal: Phase, flags: &MoveFlags, stop_command: Option<StopCommand>) -> Result<(), Failure> {
@@ -112,7 +108,7 @@ async fn move_to(goal: Phase, flags: &MoveFlags, stop_command: Option<StopComman
     };
     match moved {
         Ok(outcome) => print_block(text::outcome(goal, &outcome)),
-        Err(Error::Failed(reason)) => {
+        Err(Error::Failed(reason) | Error::Finished(reason)) => {
             let advice = text::advice(goal, run.release().await.ok());
             Err(Error::Failed(format!("{reason}\n{advice}")).into())
         }

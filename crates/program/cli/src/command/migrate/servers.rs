@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_api::client::{self, Client, Query, RawAnswer};
 use quorate_migration::{Cluster, Error, Snapshot, Step};
-use quorate_protocol::migration::{Advance, Depth, Finding, HOLD_MS_MAX, Overview, RaftPeer};
+use quorate_protocol::migration::{Advance, Depth, FINISHED, Finding, HOLD_MS_MAX, Overview, RaftPeer};
 use quorate_state::Record;
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -74,7 +74,9 @@ async fn answer(
         Ok(Err(error)) => error.to_string(),
         Err(_) => format!("no answer within {limit:?}"),
     };
-    Err(Error::Failed(format!("{doing}: {problem}")))
+    let reason = format!("{doing}: {problem}");
+    // This refusal has no HTTP status of its own.
+    Err(if problem.contains(FINISHED) { Error::Finished(reason) } else { Error::Failed(reason) })
 }
 
 impl Cluster for Servers {

@@ -51,7 +51,7 @@ pub(super) fn error(error: &Error) -> String {
         Error::Losses(losses) => {
             format!("{}\nThis run changed nothing. To move all the same, add -accept-losses.", list(LOSSES, losses))
         }
-        Error::Failed(reason) => format!("Error: {reason}"),
+        Error::Failed(reason) | Error::Finished(reason) => format!("Error: {reason}"),
     }
 }
 
