@@ -8,7 +8,6 @@
 //! a microsecond to collect more of them, and tokio's timer would turn that into a millisecond.
 
 use std::convert::Infallible;
-use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -156,14 +155,9 @@ impl<T> Future for JoinHandle<T> {
 }
 
 /// The task ended without a result, because it panicked or its host stopped.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+#[error("the task ended without a result")]
 pub(crate) struct Ended;
-
-impl fmt::Display for Ended {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the task ended without a result")
-    }
-}
 
 /// The randomness of the host whose task is running.
 pub(crate) struct HostRng;

@@ -158,10 +158,6 @@ impl Machine {
         metrics: Metrics,
     ) -> Self {
         let Restored { store, application, covers } = restored;
-        let building = AtomicBool::new(false);
-        let snapshot_due = Notify::new();
-        let snapshot_taken = Notify::new();
-        let shorten_due = Notify::new();
         let snapshot_bytes = store.current().map_or(0, |snapshot| snapshot.identity.length);
         metrics.snapshot_bytes.set(snapshot_bytes as f64);
         log.set_snapshot_bytes(snapshot_bytes);
@@ -176,10 +172,10 @@ impl Machine {
             covers: Mutex::new(covers),
             applied,
             failure: OnceLock::new(),
-            building,
-            snapshot_due,
-            snapshot_taken,
-            shorten_due,
+            building: AtomicBool::new(false),
+            snapshot_due: Notify::new(),
+            snapshot_taken: Notify::new(),
+            shorten_due: Notify::new(),
             disk_work: Arc::default(),
             metrics,
         }
