@@ -55,6 +55,12 @@ impl<'a> Value<'a> {
         Reader { rest: bytes }.value(DEPTH_MAX)
     }
 
+    /// Reads the value at the start of `rest`, and leaves what follows it. The scan limits how much memory that takes.
+    pub fn take(rest: &mut &'a [u8]) -> Result<Self, Malformed> {
+        let end = Scan::default().end(rest)?.ok_or(Malformed::Short)?;
+        Self::read(rest.split_off(..end).ok_or(Malformed::Short)?)
+    }
+
     /// The text or bytes; empty for anything else.
     pub fn bytes(&self) -> &'a [u8] {
         if let Value::Bytes(bytes) = self { bytes } else { &[] }

@@ -6,7 +6,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_api::acl::Time;
-use quorate_base::msgpack::{Scan, Value};
+use quorate_base::msgpack::Value;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
@@ -90,12 +90,12 @@ fn put_line(out: &mut Vec<u8>, name: &str, data: impl Serialize) -> Result<Decod
 }
 
 /// Unwraps a config entry: its kind, then a request whose `Entry` may be wrapped once more.
-fn config_request(bytes: &[u8]) -> Option<Value<'_>> {
-    let (kind, rest) = first(bytes)?;
-    let (Value::Map(mut request), _) = first(rest)? else { return None };
+fn config_request(mut bytes: &[u8]) -> Option<Value<'_>> {
+    let kind = Value::take(&mut bytes).ok()?;
+    let Value::Map(mut request) = Value::take(&mut bytes).ok()? else { return None };
     let (_, entry) = request.iter_mut().find(|(name, _)| name.bytes() == b"Entry")?;
-    if let Value::Bytes(wrapped) = *entry {
-        *entry = first(wrapped)?.0;
+    if let Value::Bytes(mut wrapped) = *entry {
+        *entry = Value::take(&mut wrapped).ok()?;
     }
     // Some kinds, such as `mesh`, have no such field.
     if let Value::Map(fields) = entry {
@@ -103,12 +103,6 @@ fn config_request(bytes: &[u8]) -> Option<Value<'_>> {
         fields.insert(0, (Value::Bytes(b"Kind"), kind));
     }
     Some(Value::Map(request))
-}
-
-/// The first value, and the bytes after it.
-fn first(bytes: &[u8]) -> Option<(Value<'_>, &[u8])> {
-    let (value, rest) = bytes.split_at(Scan::default().end(bytes).ok()??);
-    Some((Value::read(value).ok()?, rest))
 }
 
 /// A value, and where it is in an entry.

@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_api::acl::Time;
 use quorate_base::duration::GoDuration;
-use quorate_base::msgpack::{self, Scan, Value as Packed};
+use quorate_base::msgpack::{self, Value as Packed};
 use quorate_state::{ConfigEntry, Stamp};
 use serde_json::{Value, json};
 
@@ -137,10 +137,12 @@ pub(crate) fn pack_tree(kind: Option<Kind>, mut tree: Value) -> Vec<u8> {
 }
 
 /// The first value, and what follows it.
-fn first(bytes: &[u8]) -> Result<(Packed<'_>, &[u8]), String> {
-    let end = Scan::default().end(bytes).map_err(|error| error.to_string())?;
-    let (value, rest) = end.and_then(|end| bytes.split_at_checked(end)).ok_or("a config entry is cut short")?;
-    Ok((Packed::read(value).map_err(|error| error.to_string())?, rest))
+fn first(mut bytes: &[u8]) -> Result<(Packed<'_>, &[u8]), String> {
+    match Packed::take(&mut bytes) {
+        Ok(value) => Ok((value, bytes)),
+        Err(msgpack::Malformed::Short) => Err("a config entry is cut short".to_owned()),
+        Err(error) => Err(error.to_string()),
+    }
 }
 
 pub(crate) fn field<'v, 'a>(of: &'v Packed<'a>, name: &str) -> &'v Packed<'a> {

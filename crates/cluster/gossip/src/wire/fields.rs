@@ -6,7 +6,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
-use quorate_base::msgpack::{self, Scan, Value, put_bool, put_map, put_text, put_unsigned};
+use quorate_base::msgpack::{self, Value, put_bool, put_map, put_text, put_unsigned};
 
 use super::message::{META_BYTES_MAX, Name, Versions};
 
@@ -143,13 +143,8 @@ impl<'a> Fields<'a> {
 }
 
 /// Reads the value at the start of `rest` and leaves what follows it.
-///
-/// A value takes more memory than its bytes, so the scan comes first: it limits their number.
 pub(super) fn next_value<'a>(rest: &mut &'a [u8]) -> Result<Value<'a>, Malformed> {
-    let end = Scan::default().end(rest)?.ok_or(Malformed::Short)?;
-    let (value, others) = rest.split_at(end);
-    *rest = others;
-    Ok(Value::read(value)?)
+    Value::take(rest).map_err(|error| if error == msgpack::Malformed::Short { Malformed::Short } else { error.into() })
 }
 
 /// Nil is Go's zero value in all of these.

@@ -9,7 +9,7 @@
 //! ```
 
 use quorate_archive::structs::field;
-use quorate_base::msgpack::{Malformed, Scan, Value};
+use quorate_base::msgpack::Value;
 use quorate_mesh::archived::Reader;
 use quorate_mesh::{Context, Kind, remote};
 use quorate_protocol::{Ask, ConfigQuery, Consistency};
@@ -74,7 +74,7 @@ pub(crate) fn read_entries(mut bytes: &[u8]) -> Result<(QueryMeta, Vec<ConfigEnt
         reader.read_packed(kind, entry).map(|entry| entries.extend(entry)).map_err(Error::malformed)
     };
     let last = loop {
-        match (take(&mut bytes)?, kind.as_deref()) {
+        match (Value::take(&mut bytes)?, kind.as_deref()) {
             (last, _) if bytes.is_empty() => break last,
             (word @ Value::Bytes(_), None) => kind = Some(word.text()),
             (_count, None) => {}
@@ -88,10 +88,4 @@ pub(crate) fn read_entries(mut bytes: &[u8]) -> Result<(QueryMeta, Vec<ConfigEnt
         add(kind.as_deref().unwrap_or_default(), entry)?;
     }
     Ok((QueryMeta::of(&last), entries))
-}
-
-/// Takes the first of several values.
-pub(crate) fn take<'a>(bytes: &mut &'a [u8]) -> Result<Value<'a>, Malformed> {
-    let end = Scan::default().end(bytes)?.ok_or(Malformed::Short)?;
-    Value::read(bytes.split_off(..end).ok_or(Malformed::Short)?)
 }

@@ -10,7 +10,6 @@ use quorate_protocol::{Answer, Ask, ConfigQuery, Reply};
 use serde_json::Value as Json;
 
 pub(crate) use self::entries::read_entries;
-pub(crate) use self::entries::take as take_value;
 pub(crate) use self::write::configure;
 use super::results::answered;
 use crate::call::Call;

@@ -8,7 +8,6 @@ use quorate_protocol::{ConfigQuery, ConfigRequest, LONG_BYTES, Refusal};
 use quorate_state::Index;
 
 use super::requests::{ask, change};
-use crate::access::take_value;
 use crate::fields::{Binary, Encode, Encoded, Fields};
 use crate::request::check_nested;
 use crate::serve::context::{Context, Outcome, Output};
@@ -62,7 +61,7 @@ async fn write(
         let mut rest = &bytes[..];
         let mut next = || {
             check_nested(rest)?;
-            take_value(&mut rest).map_err(|error| format!("the arguments are malformed: {error}"))
+            Value::take(&mut rest).map_err(|error| format!("the arguments are malformed: {error}"))
         };
         let kind = next()?.text();
         let arguments = next()?;
