@@ -94,56 +94,6 @@ impl KvJournal {
         folder + if stream.is_empty() { "~/" } else { "/" }
     }
 
-    async fn open_stream(&self, stream: &str, epoch: Epoch) -> Result<Opened, PersistenceError> {
-        let folder = self.folder(stream);
-        for _ in 0..ATTEMPTS_MAX {
-            let (before, index) = self.latest(&folder).await?;
-            let head = before.head.opened(stream, epoch)?;
-            // Even if nothing changes. A write that has timed out may still be on its way, and must fail from now on.
-            if self.commit(&folder, index, head, Vec::new()).await? {
-                return Ok(Opened { head, ..before });
-            }
-        }
-        Err(contended())
-    }
-
-    async fn write_stream(
-        &self,
-        stream: &str,
-        epoch: Epoch,
-        expected: u64,
-        change: Change,
-    ) -> Result<Head, PersistenceError> {
-        if let Change::Snapshot(state) | Change::Replace(state) = &change {
-            PersistenceError::check_size("bytes in a snapshot", state.len(), APPEND_BYTES_MAX)?;
-        }
-        let folder = self.folder(stream);
-        for _ in 0..ATTEMPTS_MAX {
-            let (before, index) = self.head(&folder).await?;
-            let head = before.changed(stream, epoch, expected, &change)?;
-            if self.commit(&folder, index, head, operations(&folder, before.last, &change)).await? {
-                if matches!(change, Change::DeleteUpTo(_)) {
-                    self.remove_events(&folder, head.deleted).await?;
-                }
-                return Ok(head);
-            }
-        }
-        Err(contended())
-    }
-
-    async fn read_page(&self, stream: &str, after: u64) -> Result<Vec<Vec<u8>>, PersistenceError> {
-        let folder = self.folder(stream);
-        let (head, _) = self.head(&folder).await?;
-        if !(head.deleted..head.last).contains(&after) {
-            return Ok(Vec::new());
-        }
-        let first = event_key(&folder, after + 1);
-        let page = self.list(&first[..first.len() - PAGE_DIGITS]).await?;
-        let wanted = page.iter().skip_while(|pair| *pair.key < *first).zip(after + 1..);
-        let without_gap = wanted.take_while(|(pair, number)| pair.key == event_key(&folder, *number));
-        Ok(without_gap.map(|(pair, _)| pair.value_bytes().to_vec()).collect())
-    }
-
     /// Needs no fence: the head says that these events are deleted, and their numbers are never used again.
     async fn remove_events(&self, folder: &str, up_to: u64) -> Result<(), PersistenceError> {
         let trees = prefixes_below(up_to + 1).into_iter().map(|digits| format!("{folder}events/{digits}"));
@@ -194,15 +144,53 @@ impl KvJournal {
 
 impl Journal for KvJournal {
     fn open<'a>(&'a self, stream: &'a str, epoch: Epoch) -> JournalFuture<'a, Opened> {
-        Box::pin(self.open_stream(stream, epoch))
+        Box::pin(async move {
+            let folder = self.folder(stream);
+            for _ in 0..ATTEMPTS_MAX {
+                let (before, index) = self.latest(&folder).await?;
+                let head = before.head.opened(stream, epoch)?;
+                // Even if nothing changes. A write that timed out may still be on its way, and must fail from now on.
+                if self.commit(&folder, index, head, Vec::new()).await? {
+                    return Ok(Opened { head, ..before });
+                }
+            }
+            Err(contended())
+        })
     }
 
     fn write<'a>(&'a self, stream: &'a str, epoch: Epoch, expected: u64, change: Change) -> JournalFuture<'a, Head> {
-        Box::pin(self.write_stream(stream, epoch, expected, change))
+        Box::pin(async move {
+            if let Change::Snapshot(state) | Change::Replace(state) = &change {
+                PersistenceError::check_size("bytes in a snapshot", state.len(), APPEND_BYTES_MAX)?;
+            }
+            let folder = self.folder(stream);
+            for _ in 0..ATTEMPTS_MAX {
+                let (before, index) = self.head(&folder).await?;
+                let head = before.changed(stream, epoch, expected, &change)?;
+                if self.commit(&folder, index, head, operations(&folder, before.last, &change)).await? {
+                    if matches!(change, Change::DeleteUpTo(_)) {
+                        self.remove_events(&folder, head.deleted).await?;
+                    }
+                    return Ok(head);
+                }
+            }
+            Err(contended())
+        })
     }
 
     fn read<'a>(&'a self, stream: &'a str, after: u64) -> JournalFuture<'a, Vec<Vec<u8>>> {
-        Box::pin(self.read_page(stream, after))
+        Box::pin(async move {
+            let folder = self.folder(stream);
+            let (head, _) = self.head(&folder).await?;
+            if !(head.deleted..head.last).contains(&after) {
+                return Ok(Vec::new());
+            }
+            let first = event_key(&folder, after + 1);
+            let page = self.list(&first[..first.len() - PAGE_DIGITS]).await?;
+            let wanted = page.iter().skip_while(|pair| *pair.key < *first).zip(after + 1..);
+            let without_gap = wanted.take_while(|(pair, number)| pair.key == event_key(&folder, *number));
+            Ok(without_gap.map(|(pair, _)| pair.value_bytes().to_vec()).collect())
+        })
     }
 
     fn peek<'a>(&'a self, stream: &'a str) -> JournalFuture<'a, Opened> {

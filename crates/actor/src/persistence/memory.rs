@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use super::journal::{Change, Head, Journal, JournalFuture, Opened, PAGE_EVENTS_MAX, PAGE_STREAMS_MAX};
-use crate::Epoch;
+use crate::{Epoch, lock};
 
 /// A journal that lasts as long as the process: for tests, and for state that only has to survive restarts of actors.
 ///
@@ -28,18 +28,12 @@ impl MemoryJournal {
     pub fn new() -> Self {
         Self::default()
     }
-
-    #[expect(clippy::disallowed_methods, reason = "a library must not abort its program")]
-    fn locked(&self) -> MutexGuard<'_, BTreeMap<String, Stream>> {
-        // No code of the user runs under the lock.
-        self.streams.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Journal for MemoryJournal {
     fn open<'a>(&'a self, stream: &'a str, epoch: Epoch) -> JournalFuture<'a, Opened> {
         Box::pin(async move {
-            let mut streams = self.locked();
+            let mut streams = lock(&self.streams);
             let head = streams.get(stream).map(|stream| stream.head).unwrap_or_default().opened(stream, epoch)?;
             let stream = streams.entry(stream.to_owned()).or_default();
             stream.head = head;
@@ -49,7 +43,7 @@ impl Journal for MemoryJournal {
 
     fn write<'a>(&'a self, stream: &'a str, epoch: Epoch, expected: u64, change: Change) -> JournalFuture<'a, Head> {
         Box::pin(async move {
-            let mut streams = self.locked();
+            let mut streams = lock(&self.streams);
             let before = streams.get(stream).map(|stream| stream.head).unwrap_or_default();
             let head = before.changed(stream, epoch, expected, &change)?;
             let stream = streams.entry(stream.to_owned()).or_default();
@@ -67,7 +61,7 @@ impl Journal for MemoryJournal {
 
     fn read<'a>(&'a self, stream: &'a str, after: u64) -> JournalFuture<'a, Vec<Vec<u8>>> {
         Box::pin(async move {
-            let streams = self.locked();
+            let streams = lock(&self.streams);
             let stream = streams.get(stream).filter(|stream| (stream.head.deleted..stream.head.last).contains(&after));
             let Some(stream) = stream else { return Ok(Vec::new()) };
             let first = (after - stream.head.deleted) as usize;
@@ -77,13 +71,14 @@ impl Journal for MemoryJournal {
 
     fn streams<'a>(&'a self, from: &'a str) -> JournalFuture<'a, Vec<String>> {
         Box::pin(async move {
-            Ok(self.locked().range(from.to_owned()..).take(PAGE_STREAMS_MAX).map(|(name, _)| name.clone()).collect())
+            let streams = lock(&self.streams);
+            Ok(streams.range(from.to_owned()..).take(PAGE_STREAMS_MAX).map(|(name, _)| name.clone()).collect())
         })
     }
 }
 
 impl fmt::Debug for MemoryJournal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("MemoryJournal").field("streams", &self.locked().len()).finish()
+        f.debug_struct("MemoryJournal").field("streams", &lock(&self.streams).len()).finish()
     }
 }

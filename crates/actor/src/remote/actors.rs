@@ -1,7 +1,6 @@
 //! The addresses and pids of actors on other nodes.
 
 use std::borrow::Cow;
-use std::marker::PhantomData;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -61,7 +60,7 @@ impl Remote {
 
     fn route<M: Protocol>(&self, id: ActorId, lane: Lane) -> Address<M> {
         let actor = Arc::new(RemoteActor { remote: self.clone(), id });
-        Address::from_named_route(RemoteRoute { actor, lane, message: PhantomData })
+        Address::from_named_route(RemoteRoute { actor, lane })
     }
 }
 
@@ -133,13 +132,12 @@ impl DistantActor for RemoteActor {
     }
 }
 
-struct RemoteRoute<M> {
+struct RemoteRoute {
     actor: Arc<RemoteActor>,
     lane: Lane,
-    message: PhantomData<fn(M)>,
 }
 
-impl<M: Protocol> Route<M> for RemoteRoute<M> {
+impl<M: Protocol> Route<M> for RemoteRoute {
     fn system(&self) -> &System {
         self.actor.remote.system()
     }

@@ -120,7 +120,7 @@ impl Remote {
         let is_waiting = ask.incarnation == self.incarnation()
             && lock(&self.0.asks).waiting.get_mut(ask.request).map(|it| it.note_move(from, node)).is_some();
         if is_waiting && is_native_peer && !endpoint::want(self, node) {
-            self.answered(ask.request, Err(SendError::ConnectionLost.into()));
+            self.end_ask(ask.request, Err(SendError::ConnectionLost.into()));
         }
     }
 
@@ -166,10 +166,6 @@ impl Remote {
     }
 
     /// Ends an ask of this node.
-    pub(crate) fn answered(&self, request: u64, answer: Result<Payload, AskError>) {
-        self.end_ask(request, answer.as_ref().map_err(|error| *error));
-    }
-
     #[inline]
     fn end_ask(&self, request: u64, answer: Result<&Payload, AskError>) {
         let waiting = lock(&self.0.asks).waiting.remove(request);

@@ -265,10 +265,6 @@ impl Remote {
         drop(self.change_tables(|tables| std::mem::take(&mut tables.services)));
     }
 
-    pub(crate) fn network(&self) -> &dyn Network {
-        &*self.0.network
-    }
-
     /// Runs a task on the node's runtime, even after the node has shut down.
     pub(crate) fn spawn_lasting_task(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
         self.system().spawn_task_on(self.0.runtime.as_ref(), Box::pin(task))

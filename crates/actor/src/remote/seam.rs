@@ -1,7 +1,7 @@
 //! Where a second wire plugs in. It carries the same packets, answers and signals to the nodes that it claims.
 //!
 //! What arrives on it goes to the methods that the native endpoints call too: [`Remote::deliver`],
-//! [`Remote::answered`], [`Remote::signalled`] and [`Remote::spawn_kind`]. When it loses a peer, it calls
+//! [`Remote::answered_by_peer`], [`Remote::signalled`] and [`Remote::spawn_kind`]. When it loses a peer, it calls
 //! [`Remote::fail_asks_except`] and [`Remote::end_watches_except`].
 
 #![cfg_attr(not(feature = "protoactor"), allow(dead_code, reason = "only that feature has a second wire"))]

@@ -98,7 +98,7 @@ async fn write_frame(stream: &mut Box<dyn Stream>, before: &[u8], frame: Frame) 
 
 /// Opens a stream to a node, with TLS if this node uses it.
 pub(crate) async fn dial(remote: &Remote, node: &Name) -> io::Result<Box<dyn Stream>> {
-    let stream = remote.network().connect(node).await?;
+    let stream = remote.0.network.connect(node).await?;
     #[cfg(feature = "tls")]
     if let Some(tls) = &remote.0.tls {
         return tls.connect(remote.node(), node, stream).await;

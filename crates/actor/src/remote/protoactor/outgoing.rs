@@ -40,9 +40,7 @@ impl Outgoing {
         match self {
             Self::Packet(packet) => &packet.target,
             Self::Answer(to, _) => &to.asker.name,
-            Self::Signal(Signal::Watch { target, .. } | Signal::Unwatch { target, .. }) => target,
-            Self::Signal(Signal::Stop { target, .. } | Signal::Kill { target, .. }) => target,
-            Self::Signal(Signal::Terminated { .. }) => "",
+            Self::Signal(signal) => signal.target().map_or("", Name::as_str),
         }
     }
 
