@@ -48,24 +48,22 @@ pub(super) struct Extras<A: Actor> {
 
 impl<A: Actor> Default for Extras<A> {
     fn default() -> Self {
-        let (children, watches, stash, awaited, timers, generation, idle_tokens) = Default::default();
-        let (receive_timeout, passivation, restarts, reason) = Default::default();
         Self {
-            children,
-            watches,
-            stash,
-            awaited,
-            timers,
-            generation,
-            idle_tokens,
-            receive_timeout,
-            passivation,
-            restarts,
+            children: BTreeSet::new(),
+            watches: BTreeMap::new(),
+            stash: VecDeque::new(),
+            awaited: None,
+            timers: Vec::new(),
+            generation: 0,
+            idle_tokens: Vec::new(),
+            receive_timeout: None,
+            passivation: None,
+            restarts: None,
             is_finishing: false,
             winding_down: None,
             is_handling: false,
             children_asked_at: None,
-            reason,
+            reason: None,
         }
     }
 }

@@ -113,14 +113,11 @@ struct Waiting<M> {
 impl<M> State<M> {
     fn rare(&mut self) -> &mut Rare<M> {
         self.rare.get_or_insert_with(|| {
-            let (signals, waiting) = Default::default();
-            let is_stop_sent = false;
-            let is_restart_queued = false;
             Box::new(Rare {
-                signals,
-                is_stop_sent,
-                is_restart_queued,
-                waiting,
+                signals: VecDeque::new(),
+                is_stop_sent: false,
+                is_restart_queued: false,
+                waiting: VecDeque::new(),
                 last_ticket: 0,
                 refused_from: u64::MAX,
                 stretch: 0,
@@ -150,19 +147,15 @@ impl<M> State<M> {
 
 impl<M> Inbox<M> {
     pub(crate) fn new(Mailbox { capacity, overflow, priority }: Mailbox<M>) -> Self {
-        let letters = VecDeque::new();
-        let door = Door::Open;
-        let is_poisoned = false;
-        let wants_letters = false;
         let state = State {
-            letters,
+            letters: VecDeque::new(),
             taken: 0,
             received: 0,
-            door,
-            is_poisoned,
+            door: Door::Open,
+            is_poisoned: false,
             is_outliving: false,
             waker: None,
-            wants_letters,
+            wants_letters: false,
             rare: None,
         };
         Self { has_signal: AtomicBool::new(false), capacity, overflow, priority, state: Mutex::new(state) }

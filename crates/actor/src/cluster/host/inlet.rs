@@ -85,23 +85,19 @@ pub(in crate::cluster) fn spawn<A: Actor<Message: Protocol>>(
     hang_limit: HangLimit,
     props: Props<A>,
 ) -> Result<Arc<dyn Inlet>, SpawnError> {
-    let vitals = Mutex::new(Vitals::new(hang_limit));
-    let has_strategy = props.has_strategy();
-    let (polls, gate, unhandled) = Default::default();
     let record = Arc::new(Record {
         cluster: cluster.clone(),
         epoch,
         is_users: is_users(name),
-        has_strategy,
-        vitals,
-        polls,
-        gate,
+        has_strategy: props.has_strategy(),
+        vitals: Mutex::new(Vitals::new(hang_limit)),
+        polls: AtomicU32::new(0),
+        gate: Arc::default(),
         stall: Stall::default(),
-        unhandled,
+        unhandled: Mutex::default(),
     });
     let address = cluster.system().spawn_named(name, props.fenced(epoch).kept_by(record.clone()))?;
-    let (given, is_listed) = Default::default();
-    Ok(Arc::new(Running::<A> { address, record, given, is_listed }))
+    Ok(Arc::new(Running::<A> { address, record, given: AtomicUsize::new(0), is_listed: AtomicBool::new(false) }))
 }
 
 struct Running<A: Actor> {

@@ -143,20 +143,19 @@ impl Host {
             dispatched: 0,
             is_closed: false,
         });
-        let (changed, read_at, is_behind, has_notices, busy, transfers, losses, log) = Default::default();
         let host = Self {
             remote: remote.clone(),
             limits,
             state,
-            changed,
-            read_at,
-            is_behind,
-            has_notices,
-            busy,
-            transfers,
-            losses,
+            changed: watch::Sender::new(()),
+            read_at: watch::Sender::new(None),
+            is_behind: Notify::new(),
+            has_notices: Notify::new(),
+            busy: Mutex::default(),
+            transfers: Transfers::default(),
+            losses: Mutex::default(),
             leave_guards: watch::Sender::new(()),
-            log,
+            log: Throttle::default(),
         };
         let host = Arc::new(host);
         let router = host.clone();

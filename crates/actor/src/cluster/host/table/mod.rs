@@ -110,25 +110,23 @@ pub(super) enum Decision<A> {
 
 impl<A: Clone> Table<A> {
     pub(super) fn new(now: Instant, placements: BTreeMap<String, Arc<dyn Placement>>) -> Self {
-        let (me, homes, hosted, placed, cache, accepted, released, superseded, found) = Default::default();
-        let settling = views::Settling::new(now);
         Self {
-            me,
+            me: Member::default(),
             member_since: 0,
             lease_until: now,
-            homes,
-            settling,
+            homes: Arc::default(),
+            settling: views::Settling::new(now),
             placements,
-            hosted,
+            hosted: HashMap::new(),
             hosted_by_kind: BTreeMap::new(),
             backlogs: HashMap::new(),
-            placed,
-            cache,
+            placed: HashMap::new(),
+            cache: HashMap::new(),
             serial: 0,
-            accepted,
-            released,
-            superseded,
-            found,
+            accepted: BTreeMap::new(),
+            released: BTreeMap::new(),
+            superseded: BTreeMap::new(),
+            found: BTreeMap::new(),
         }
     }
 

@@ -37,8 +37,7 @@ pub(super) struct Settling {
 
 impl Settling {
     pub(super) fn new(now: Instant) -> Self {
-        let (awaited, earlier, reports) = Default::default();
-        Self { awaited, quiet_at: now, earlier, reports }
+        Self { awaited: BTreeSet::new(), quiet_at: now, earlier: Vec::new(), reports: BTreeMap::new() }
     }
 
     pub(super) fn is_over(&self, now: Instant) -> bool {
