@@ -168,7 +168,7 @@ impl Builder {
             watches: Mutex::new(Watches::new(self.system.random())),
             has_upgrades: self.registry.has_upgrades(),
             tables: RwLock::new(Tables { registry: self.registry, services: BTreeMap::new(), virtual_actors: None }),
-            spawn_places: Arc::new(Semaphore::new(self.settings.spawned_actors_max.min(Semaphore::MAX_PERMITS))),
+            spawn_permits: Arc::new(Semaphore::new(self.settings.spawned_actors_max.min(Semaphore::MAX_PERMITS))),
             system: self.system,
             runtime: self.runtime,
             settings: self.settings,

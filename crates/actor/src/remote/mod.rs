@@ -193,7 +193,7 @@ struct Node {
     tls: Option<Tls>,
     kinds: BTreeMap<Name, spawn::Kind>,
     /// Each running actor that another node has spawned here holds a permit.
-    spawn_places: Arc<Semaphore>,
+    spawn_permits: Arc<Semaphore>,
     tables: RwLock<Tables>,
     /// Upgrades are fixed at the start. Without any, a message need not look at the registry for them.
     has_upgrades: bool,

@@ -96,7 +96,7 @@ impl Remote {
         if name.is_some_and(|name| self.service(name).is_some()) {
             return Err(RemoteSpawnError::Refused("the name is reserved for one of its services".into()));
         }
-        let Ok(place) = self.0.spawn_places.clone().try_acquire_owned() else {
+        let Ok(permit) = self.0.spawn_permits.clone().try_acquire_owned() else {
             // A second try must still learn that the first has worked.
             return Err(match name.and_then(|name| self.system().lookup(name)) {
                 Some(pid) => RemoteSpawnError::NameTaken(self.id_of(&pid)),
@@ -110,7 +110,7 @@ impl Remote {
         let ended = pid.terminated();
         self.spawn_task(async move {
             ended.await;
-            drop(place);
+            drop(permit);
         });
         Ok(pid)
     }

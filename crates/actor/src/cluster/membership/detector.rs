@@ -186,12 +186,12 @@ impl Detector {
     }
 
     fn verdict(&self, now: Instant, peer: &Peer, discovered: Option<&[Member]>) -> Option<Reason> {
-        let patience = self.settings.suspect_after;
+        let suspect_after = self.settings.suspect_after;
         let steady_for = self.steady_for(now);
         // After an outage of the provider, members need longer to get back to it than to each other.
-        let is_provider_steady = steady_for >= 2 * patience;
+        let is_provider_steady = steady_for >= 2 * suspect_after;
         if !self.suspects(now, peer) {
-            let is_stranded = peer.without_lease_since.is_some_and(|since| peer.silent_since - since >= patience);
+            let is_stranded = peer.without_lease_since.is_some_and(|since| peer.silent_since - since >= suspect_after);
             return (is_stranded && is_provider_steady).then_some(Reason::NoLease);
         }
         let is_absent = discovered.is_some_and(|alive| alive.iter().all(|member| member.id != peer.member.id));
@@ -201,7 +201,7 @@ impl Detector {
         }
         let first = self.peers.keys().next().map_or(&self.me, |id| id.min(&self.me));
         let has_majority = 2 * witnesses.len() + usize::from(witnesses.contains(&first)) > self.size();
-        ((has_majority && steady_for >= patience) || (is_absent && is_provider_steady)).then_some(Reason::Silent)
+        ((has_majority && steady_for >= suspect_after) || (is_absent && is_provider_steady)).then_some(Reason::Silent)
     }
 
     /// Whether the peer has been at odds with this member for too long, and is the one of the two to go.

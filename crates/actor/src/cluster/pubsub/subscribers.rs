@@ -63,7 +63,7 @@ impl Subscribers {
     }
 
     /// Takes a batch from a topic. The delivery ends when the batch is done, which holds up the topic's next one.
-    pub(super) fn take(&self, cluster: Cluster, patience: Duration, packet: Packet) -> Delivery {
+    pub(super) fn take(&self, cluster: Cluster, wait_max: Duration, packet: Packet) -> Delivery {
         let topic = packet.target.strip_prefix(DELIVERIES).unwrap_or_default().to_owned();
         let Ok(envelope) = cluster.remote().decode(packet) else { return Delivery::done(Err(SendError::Undecodable)) };
         let MemberMessage::Deliver { batch, virtuals, reply } = envelope.message;
@@ -75,7 +75,7 @@ impl Subscribers {
         // In a task of its own, so that each message is delivered or counted even if the topic stops waiting.
         let (done, ended) = oneshot::channel::<()>();
         cluster.system().spawn_task(async move {
-            reply.send(Delivered { published: pour_into_all(&batch, &sinks, patience).await, is_listening });
+            reply.send(Delivered { published: pour_into_all(&batch, &sinks, wait_max).await, is_listening });
             drop(done);
         });
         Delivery::pending(async move {
@@ -90,23 +90,23 @@ pub(super) fn virtual_sink(cluster: Cluster, (kind, identity): Virtual) -> Sink 
 }
 
 /// No subscriber waits for another.
-pub(super) async fn pour_into_all(batch: &[Payload], sinks: &[Sink], patience: Duration) -> Published {
-    let dropped = join_all(sinks.iter().map(|sink| pour(batch, sink, patience))).await.into_iter().sum();
+pub(super) async fn pour_into_all(batch: &[Payload], sinks: &[Sink], wait_max: Duration) -> Published {
+    let dropped = join_all(sinks.iter().map(|sink| pour(batch, sink, wait_max))).await.into_iter().sum();
     Published { subscribers: sinks.len() as u64, dropped, members_missed: 0 }
 }
 
-/// Sends one subscriber a batch, and waits for room for `patience` in all. Returns how many messages were dropped.
-async fn pour(batch: &[Payload], sink: &Sink, patience: Duration) -> u64 {
+/// Sends one subscriber a batch, and waits for room for `wait_max` in all. Returns how many messages were dropped.
+async fn pour(batch: &[Payload], sink: &Sink, wait_max: Duration) -> u64 {
     let mut rest = batch.iter();
     let mut taken = 0;
-    let patiently = async {
+    let sending = async {
         for payload in &mut rest {
             let delivery = sink(payload.clone());
             let outcome = if let Some(outcome) = delivery.outcome() { outcome } else { delivery.await };
             taken += usize::from(outcome.is_ok());
         }
     };
-    drop(timeout(patience, patiently).await);
+    drop(timeout(wait_max, sending).await);
     taken += rest.filter(|payload| sink((*payload).clone()).now().is_ok()).count();
     (batch.len() - taken) as u64
 }

@@ -26,14 +26,14 @@ const PING_INTERVAL: Duration = Duration::from_secs(1);
 
 impl ProtoActor {
     pub(super) fn accept(self, stream: Box<dyn Stream>, credentials: Credentials) {
-        let Ok(place) = self.shared.connections.clone().try_acquire_owned() else {
+        let Ok(permit) = self.shared.connections.clone().try_acquire_owned() else {
             return self
                 .remote
                 .warn(format_args!("Proto.Actor has {CONNECTIONS_MAX} connections here; closed one more"));
         };
         self.remote.clone().spawn_task(async move {
             self.serve(stream, &credentials).await;
-            drop(place);
+            drop(permit);
         });
     }
 

@@ -186,7 +186,7 @@ impl<A: Clone> Table<A> {
         let known_in = request.view.1;
         for entry in page.activations {
             let epoch = entry.epoch();
-            self.supersede_rivals(&entry, &request.asked);
+            self.supersede_duplicates(&entry, &request.asked);
             if self.placed.get(&entry.0).is_none_or(|known| known.epoch <= epoch) {
                 self.placed.insert(entry.0, Placed { host: host.clone(), epoch, known_in });
             }
@@ -202,12 +202,12 @@ impl<A: Clone> Table<A> {
 
     /// If a reported activation is not the only one of its identity, has the earlier one stopped. Support nodes allow
     /// two during a partition, and those that were placed would otherwise stay for ever.
-    fn supersede_rivals(&mut self, reported: &Entry, host: &str) {
+    fn supersede_duplicates(&mut self, reported: &Entry, host: &str) {
         let name = &reported.0;
         let here = self.hosted.get(name).map(|it| (it.grant.epoch, &*self.me.id));
         let elsewhere = self.placed.get(name).map(|it| (it.epoch, &*it.host));
-        for rival in here.into_iter().chain(elsewhere).filter(|(epoch, _)| *epoch != reported.epoch()) {
-            let (epoch, host) = rival.min((reported.epoch(), host));
+        for duplicate in here.into_iter().chain(elsewhere).filter(|(epoch, _)| *epoch != reported.epoch()) {
+            let (epoch, host) = duplicate.min((reported.epoch(), host));
             if let Some(member) = self.homes.view.member(host) {
                 self.superseded.entry((&member.node).into()).or_default().push(Entry::new(name.clone(), epoch));
             }

@@ -14,7 +14,7 @@ use crate::cluster::membership::View;
 
 /// How long after its start a holder denies the first view of a cluster. If it has restarted, this gives the members
 /// time to reconnect and bring their view, before a newcomer founds a second cluster beside theirs.
-pub(super) const FOUNDING_DELAY: Duration = Duration::from_millis(1500);
+pub(super) const BOOTSTRAP_DELAY: Duration = Duration::from_millis(1500);
 
 /// Orders the attempts to write. No two have the same.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -68,7 +68,7 @@ impl Holder {
                 self.promised = ballot;
                 true
             }
-            Motion::Accept(_, view) if view.number == 1 && self.age(now) < FOUNDING_DELAY => false,
+            Motion::Accept(_, view) if view.number == 1 && self.age(now) < BOOTSTRAP_DELAY => false,
             Motion::Accept(ballot, view) if ballot >= self.promised => {
                 (self.promised, self.accepted, self.view) = (ballot, ballot, view);
                 true
@@ -139,7 +139,7 @@ mod tests {
         let accept = |number| Motion::Accept(Ballot::default(), View { number, ..View::default() });
         assert!(!Holder::new(start, 0).vote(start, accept(1)).is_granted);
         assert!(Holder::new(start, 0).vote(start, accept(2)).is_granted);
-        assert!(Holder::new(start, 0).vote(start + FOUNDING_DELAY, accept(1)).is_granted);
+        assert!(Holder::new(start, 0).vote(start + BOOTSTRAP_DELAY, accept(1)).is_granted);
     }
 
     #[test]
@@ -159,7 +159,7 @@ mod tests {
             steps in prop::collection::vec((0..3usize, prop::sample::subsequence(vec![0, 1, 2], 1..=3)), 0..60),
         ) {
             let start = Instant::now();
-            let now = start + FOUNDING_DELAY;
+            let now = start + BOOTSTRAP_DELAY;
             let mut holders = [(); 3].map(|()| Holder::new(start, 0));
             let mut drafts = [const { None }; 3];
             let mut written = View::default();

@@ -23,7 +23,7 @@ const PAUSE_MS_MAX: u64 = 50;
 const TOO_EARLY_PAUSE: Duration = Duration::from_millis(500);
 
 /// How long a quorum that remembers nothing waits for the other holders. One of them may still have the view.
-const BLANK_PATIENCE: Duration = Duration::from_millis(100);
+const BLANK_TIMEOUT: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
 pub(super) struct Quorum {
@@ -103,8 +103,8 @@ impl Quorum {
         let mut tally = Tally::new(self.nodes.len() - excused.len());
         let mut waiting = self.nodes.len() - excused.len();
         while waiting > 0 && (!tally.has_quorum() || tally.is_blank()) {
-            let patience = if tally.has_quorum() { BLANK_PATIENCE } else { Duration::MAX };
-            let Ok(next) = timeout(patience, answers.next()).await else { break };
+            let limit = if tally.has_quorum() { BLANK_TIMEOUT } else { Duration::MAX };
+            let Ok(next) = timeout(limit, answers.next()).await else { break };
             let Some((node, answer)) = next.filter(|(node, _)| !excused.contains(*node)) else { continue };
             waiting -= 1;
             match answer {
