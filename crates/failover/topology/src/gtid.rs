@@ -8,8 +8,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::collect::by_insertion;
-
 /// The most ranges in a set. Real ones have a few for each server that was ever a primary.
 const RANGES_MAX: usize = 10_000;
 
@@ -80,7 +78,7 @@ impl Gtids {
             let is_whole = matches!(origin, Origin::Mariadb { .. });
             (!left.is_empty()).then(|| (origin.clone(), if is_whole { ranges.clone() } else { left }))
         });
-        Self(by_insertion(left))
+        Self::of(left.collect())
     }
 
     /// How many of its transactions `other` lacks, if both are from one history. For MariaDB only the last number of
@@ -138,7 +136,12 @@ impl Gtids {
 
     fn select(&self, is_wanted: impl Fn(&Origin) -> bool) -> Self {
         let wanted = self.0.iter().filter(|(origin, _)| is_wanted(origin));
-        Self(by_insertion(wanted.map(|(origin, ranges)| (origin.clone(), ranges.clone()))))
+        Self::of(wanted.map(|(origin, ranges)| (origin.clone(), ranges.clone())).collect())
+    }
+
+    /// Takes a list, so that the sort in `collect` is not compiled again for each kind of iterator.
+    fn of(entries: Vec<(Origin, Vec<Range>)>) -> Self {
+        Self(entries.into_iter().collect())
     }
 
     /// The last number in each domain of MariaDB.
