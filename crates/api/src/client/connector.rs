@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use hyper::Uri;
-use hyper::rt::{Read, ReadBufCursor, Write};
+use hyper::rt::{Read, Write};
 use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
 use hyper_util::rt::TokioIo;
 use rustls::InvalidMessage;
@@ -29,7 +29,7 @@ pub(super) struct Connector {
 }
 
 /// Any kind of connection.
-pub(super) struct Wire(Box<dyn Duplex>);
+type Wire = Box<dyn Duplex>;
 
 /// Both directions of a stream.
 pub(super) trait Duplex: Read + Write + Send + Unpin {}
@@ -48,7 +48,7 @@ impl Service<Uri> for Connector {
         if let Some(path) = self.socket.clone() {
             return Box::pin(async move {
                 let stream = UnixStream::connect(&path).await.map_err(|error| named(&path, &error))?;
-                Ok(Wire(Box::new(TokioIo::new(stream))))
+                Ok(Box::new(TokioIo::new(stream)) as Wire)
             });
         }
         let tls = self.tls.clone();
@@ -56,11 +56,11 @@ impl Service<Uri> for Connector {
         let connecting = self.http.call(uri);
         Box::pin(async move {
             let stream = connecting.await?;
-            let Some(tls) = tls else { return Ok(Wire(Box::new(stream))) };
+            let Some(tls) = tls else { return Ok(Box::new(stream) as Wire) };
             let name = tls.server_name.clone().unwrap_or(host);
             let name = ServerName::try_from(name)?;
             let stream = tls.connector().connect(name, stream.into_inner()).await.map_err(in_the_clear)?;
-            Ok(Wire(Box::new(TokioIo::new(stream))))
+            Ok(Box::new(TokioIo::new(stream)) as Wire)
         })
     }
 }
@@ -83,25 +83,5 @@ fn in_the_clear(error: io::Error) -> io::Error {
 impl Connection for Wire {
     fn connected(&self) -> Connected {
         Connected::new()
-    }
-}
-
-impl Read for Wire {
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: ReadBufCursor<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut *self.get_mut().0).poll_read(cx, buffer)
-    }
-}
-
-impl Write for Wire {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut *self.get_mut().0).poll_write(cx, bytes)
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut *self.get_mut().0).poll_flush(cx)
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut *self.get_mut().0).poll_shutdown(cx)
     }
 }
