@@ -9,7 +9,7 @@ use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue, LOCATION};
-use hyper::{HeaderMap, Method, Request, Response, StatusCode};
+use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::client::legacy;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
@@ -155,7 +155,7 @@ impl Client {
     ///
     /// A redirect is followed if it leads to the same server and names the same thing. One that names something else is
     /// an error: the client would read or change a different key than the one it was asked for.
-    pub(super) async fn send(
+    async fn send(
         &self,
         method: Method,
         target: Target,
@@ -247,19 +247,41 @@ impl Client {
         request.body(body.into_body()).map_err(|error| refused(error.to_string()))
     }
 
+    /// [Sends](Self::send) a request, and reads the whole answer.
+    pub(super) async fn exchange(
+        &self,
+        method: Method,
+        target: Target,
+        body: Option<(&'static str, Content)>,
+        wait: Duration,
+    ) -> Result<(String, Response<Bytes>), Error> {
+        let (url, response) = self.send(method, target, body, wait).await?;
+        let response = read_all(&url, response, ANSWER_BYTES_MAX).await?;
+        Ok((url, response))
+    }
+
+    /// Asks for an answer whose body the caller reads in [chunks](next_chunk).
+    pub(super) async fn open_stream(&self, target: Target) -> Result<(String, Response<Incoming>), Error> {
+        let (url, response) = self.send(Method::GET, target, None, Duration::ZERO).await?;
+        match response.status() {
+            StatusCode::OK => Ok((url, response)),
+            status => Err(refused(status, read_all(&url, response, ANSWER_BYTES_MAX).await?.body())),
+        }
+    }
+
     /// Reads a JSON value; `None` for 404.
     pub(super) async fn read<T: DeserializeOwned>(
         &self,
         target: Target,
         query: &Query,
     ) -> Result<Answer<Option<T>>, Error> {
-        let (url, status, headers, body) = self.get(target, query).await?;
-        let value = match status {
-            StatusCode::OK => Some(decode(&url, &body)?),
+        let (url, response) = self.exchange(Method::GET, target.query(query), None, wait_of(query)).await?;
+        let value = match response.status() {
+            StatusCode::OK => Some(decode(&url, response.body())?),
             StatusCode::NOT_FOUND => None,
-            _ => return Err(refused(status, &body)),
+            status => return Err(refused(status, response.body())),
         };
-        Ok(Answer::new(value, &headers))
+        Ok(Answer::new(value, response.headers()))
     }
 
     /// Reads a JSON value from a route that always has one.
@@ -268,19 +290,11 @@ impl Client {
         target: Target,
         query: &Query,
     ) -> Result<Answer<T>, Error> {
-        let (url, status, headers, body) = self.get(target, query).await?;
-        if status == StatusCode::OK {
-            Ok(Answer::new(decode(&url, &body)?, &headers))
-        } else {
-            Err(refused(status, &body))
+        let (url, response) = self.exchange(Method::GET, target.query(query), None, wait_of(query)).await?;
+        match response.status() {
+            StatusCode::OK => Ok(Answer::new(decode(&url, response.body())?, response.headers())),
+            status => Err(refused(status, response.body())),
         }
-    }
-
-    async fn get(&self, target: Target, query: &Query) -> Result<(String, StatusCode, HeaderMap, Bytes), Error> {
-        let (url, response) = self.send(Method::GET, target.query(query), None, wait_of(query)).await?;
-        let status = response.status();
-        let (headers, body) = read_all(&url, response).await?;
-        Ok((url, status, headers, body))
     }
 
     /// Sends a body and returns that of the answer, unless it is an error.
@@ -290,10 +304,8 @@ impl Client {
         target: Target,
         body: Option<(&'static str, Content)>,
     ) -> Result<Bytes, Error> {
-        let (url, response) = self.send(method, target, body, Duration::ZERO).await?;
-        let status = response.status();
-        let (_, body) = read_all(&url, response).await?;
-        if status == StatusCode::OK { Ok(body) } else { Err(refused(status, &body)) }
+        let (head, body) = self.exchange(method, target, body, Duration::ZERO).await?.1.into_parts();
+        if head.status == StatusCode::OK { Ok(body) } else { Err(refused(head.status, &body)) }
     }
 
     /// Sends JSON and reads JSON.
@@ -327,15 +339,30 @@ pub(super) fn json(url: &str, value: &impl serde::Serialize) -> Result<(&'static
 }
 
 /// Reads the body of an answer.
-pub(super) async fn read_all(url: &str, response: Response<Incoming>) -> Result<(HeaderMap, Bytes), Error> {
+pub(super) async fn read_all(
+    url: &str,
+    response: Response<Incoming>,
+    bytes_max: usize,
+) -> Result<Response<Bytes>, Error> {
     let (head, body) = response.into_parts();
-    match Limited::new(body, ANSWER_BYTES_MAX).collect().await {
-        Ok(body) => Ok((head.headers, body.to_bytes())),
+    match Limited::new(body, bytes_max).collect().await {
+        Ok(body) => Ok(Response::from_parts(head, body.to_bytes())),
         Err(error) if error.is::<LengthLimitError>() => {
-            Err(Error::Answer { url: url.to_owned(), problem: format!("it is longer than {ANSWER_BYTES_MAX} bytes") })
+            Err(Error::Answer { url: url.to_owned(), problem: format!("it is longer than {bytes_max} bytes") })
         }
         Err(source) => Err(Error::Transport { url: url.to_owned(), source }),
     }
+}
+
+/// The next bytes of a body; `None` at the end.
+pub(super) async fn next_chunk(url: &str, body: &mut Incoming) -> Result<Option<Bytes>, Error> {
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(|error| Error::Transport { url: url.to_owned(), source: error.into() })?;
+        if let Ok(bytes) = frame.into_data() {
+            return Ok(Some(bytes));
+        }
+    }
+    Ok(None)
 }
 
 /// Decodes the body of an answer.

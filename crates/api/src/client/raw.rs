@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use hyper::{Method, Response};
 
-use super::connection::{Content, read_all, refused, wait_of};
+use super::connection::{Content, next_chunk, refused, wait_of};
 use super::query::Target;
 use super::{Client, Error, Query};
 
@@ -43,13 +42,7 @@ pub struct RawStream {
 impl RawStream {
     /// The next piece; `None` at the end.
     pub async fn chunk(&mut self) -> Result<Option<Bytes>, Error> {
-        while let Some(frame) = self.response.frame().await {
-            let frame = frame.map_err(|error| Error::Transport { url: self.url.clone(), source: error.into() })?;
-            if let Ok(data) = frame.into_data() {
-                return Ok(Some(data));
-            }
-        }
-        Ok(None)
+        next_chunk(&self.url, self.response.body_mut()).await
     }
 }
 
@@ -62,16 +55,15 @@ impl Client {
     /// Reads any route.
     pub async fn raw_get(&self, path: &str, parameters: &[(&str, &str)], query: &Query) -> Result<RawAnswer, Error> {
         let target = target(path, parameters, query);
-        let (url, response) = self.send(Method::GET, target, None, wait_of(query)).await?;
-        raw(&url, response).await
+        Ok(raw(self.exchange(Method::GET, target, None, wait_of(query)).await?.1))
     }
 
     /// Reads a route of the catalog, and also returns the datacenters that did not answer if the client's is `*`.
     pub async fn raw_get_with_missing(&self, path: &str, query: &Query) -> Result<(RawAnswer, Vec<String>), Error> {
-        let (url, response) = self.send(Method::GET, target(path, &[], query), None, wait_of(query)).await?;
+        let (_, response) = self.exchange(Method::GET, target(path, &[], query), None, wait_of(query)).await?;
         let names = response.headers().get("x-quorate-missing-datacenters").and_then(|value| value.to_str().ok());
         let missing = names.into_iter().flat_map(|names| names.split(',')).map(str::to_owned).collect();
-        Ok((raw(&url, response).await?, missing))
+        Ok((raw(response), missing))
     }
 
     /// Writes to any route.
@@ -96,27 +88,19 @@ impl Client {
 
     async fn raw_write(&self, method: Method, target: Target, body: Vec<u8>) -> Result<RawAnswer, Error> {
         let body = (!body.is_empty()).then(|| ("application/json", Content::Whole(body.into())));
-        let (url, response) = self.send(method, target, body, Duration::ZERO).await?;
-        raw(&url, response).await
+        Ok(raw(self.exchange(method, target, body, Duration::ZERO).await?.1))
     }
 
     /// Reads a route whose answer does not end.
     pub async fn raw_stream(&self, path: &str, parameters: &[(&str, &str)]) -> Result<RawStream, Error> {
-        let target = target(path, parameters, &Query::default());
-        let (url, response) = self.send(Method::GET, target, None, Duration::ZERO).await?;
-        let status = response.status();
-        if status != hyper::StatusCode::OK {
-            let (_, body) = read_all(&url, response).await?;
-            return Err(refused(status, &body));
-        }
+        let (url, response) = self.open_stream(target(path, parameters, &Query::default())).await?;
         Ok(RawStream { url, response })
     }
 }
 
-async fn raw(url: &str, response: Response<Incoming>) -> Result<RawAnswer, Error> {
-    let status = response.status().as_u16();
-    let (headers, body) = read_all(url, response).await?;
-    let index = headers.get("x-consul-index").and_then(|value| value.to_str().ok()?.parse().ok());
-    let hash = headers.get("x-consul-contenthash").and_then(|value| value.to_str().ok());
-    Ok(RawAnswer { status, index: index.unwrap_or(0), hash: hash.unwrap_or("").to_owned(), body })
+fn raw(response: Response<Bytes>) -> RawAnswer {
+    let (head, body) = response.into_parts();
+    let index = head.headers.get("x-consul-index").and_then(|value| value.to_str().ok()?.parse().ok());
+    let hash = head.headers.get("x-consul-contenthash").and_then(|value| value.to_str().ok());
+    RawAnswer { status: head.status.as_u16(), index: index.unwrap_or(0), hash: hash.unwrap_or("").to_owned(), body }
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use serde::de::IgnoredAny;
 
-use super::connection::{Content, decode, json, read_all, refused};
+use super::connection::{Content, decode, json, refused};
 use super::query::Target;
 use super::{Answer, Client, Delete, Error, KeyChange, PutCondition, Query, RaftMember, Write};
 use crate::{
@@ -72,12 +72,10 @@ impl Client {
     pub async fn txn(&self, operations: &[TxnOperation], query: &Query) -> Result<TxnResponse<'static>, Error> {
         let target = Target::new("/v1/txn").query(query);
         let body = json("/v1/txn", &operations)?;
-        let (url, response) = self.send(Method::PUT, target, Some(body), Duration::ZERO).await?;
-        let status = response.status();
-        let (_, body) = read_all(&url, response).await?;
-        match status {
-            StatusCode::OK | StatusCode::CONFLICT => decode(&url, &body),
-            _ => Err(refused(status, &body)),
+        let (url, response) = self.exchange(Method::PUT, target, Some(body), Duration::ZERO).await?;
+        match response.status() {
+            StatusCode::OK | StatusCode::CONFLICT => decode(&url, response.body()),
+            status => Err(refused(status, response.body())),
         }
     }
 }

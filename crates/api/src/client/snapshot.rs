@@ -3,14 +3,13 @@
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::BodyExt;
+use hyper::Method;
 use hyper::body::{Frame, Incoming, SizeHint};
-use hyper::{Method, StatusCode};
 
-use super::connection::{Content, read_all, refused};
+use super::connection::{Content, next_chunk};
 use super::query::Target;
 use super::{Answer, Client, Error, Query};
 
@@ -24,25 +23,14 @@ pub struct SnapshotStream {
 impl SnapshotStream {
     /// The next bytes; `None` at the end.
     pub async fn chunk(&mut self) -> Result<Option<Bytes>, Error> {
-        while let Some(frame) = self.body.frame().await {
-            let frame = frame.map_err(|error| Error::Transport { url: self.url.clone(), source: error.into() })?;
-            if let Ok(bytes) = frame.into_data() {
-                return Ok(Some(bytes));
-            }
-        }
-        Ok(None)
+        next_chunk(&self.url, &mut self.body).await
     }
 }
 
 impl Client {
     /// Starts to save the state.
     pub async fn snapshot_save(&self, query: &Query) -> Result<Answer<SnapshotStream>, Error> {
-        let target = Target::new("/v1/snapshot").query(query);
-        let (url, response) = self.send(Method::GET, target, None, Duration::ZERO).await?;
-        let status = response.status();
-        if status != StatusCode::OK {
-            return Err(refused(status, &read_all(&url, response).await?.1));
-        }
+        let (url, response) = self.open_stream(Target::new("/v1/snapshot").query(query)).await?;
         let (head, body) = response.into_parts();
         Ok(Answer::new(SnapshotStream { url, body }, &head.headers))
     }

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
+use http_body_util::Full;
 use hyper::{Request, Response};
 use hyper_util::client::legacy;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -11,6 +11,7 @@ use hyper_util::rt::TokioExecutor;
 use quorate_base::Host;
 
 use super::Error;
+use super::connection::read_all;
 use super::connector::Connector;
 use super::tls::{Tls, TlsError, TlsSettings};
 
@@ -51,15 +52,8 @@ impl Authorities {
         let connector = Connector { http, tls, socket: None };
         let client = legacy::Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build(connector);
         let answer = client.request(request.map(Full::new)).await;
-        let (head, body) =
-            answer.map_err(|error| Error::Transport { url: url.clone(), source: error.into() })?.into_parts();
-        match Limited::new(body, bytes_max).collect().await {
-            Ok(body) => Ok(Response::from_parts(head, body.to_bytes())),
-            Err(error) if error.is::<LengthLimitError>() => {
-                Err(Error::Answer { url, problem: format!("it is longer than {bytes_max} bytes") })
-            }
-            Err(source) => Err(Error::Transport { url, source }),
-        }
+        let response = answer.map_err(|error| Error::Transport { url: url.clone(), source: error.into() })?;
+        read_all(&url, response, bytes_max).await
     }
 
     async fn tls(&self) -> Option<Arc<Tls>> {
