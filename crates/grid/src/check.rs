@@ -7,6 +7,7 @@ use crate::schema::{Contact, GROUPS_MAX, KeyGroup, Link, LinkKind, Role, Schema,
 
 /// All that is wrong with a system. It prints one fault per line.
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{}", .0.iter().map(Fault::to_string).collect::<Vec<_>>().join("\n"))]
 pub struct Faults(pub Vec<Fault>);
 
 /// One thing that is wrong with a system.
@@ -191,12 +192,6 @@ impl Findings<'_> {
             // As if it had been closed by a delay, so that the next one is found.
             successors[cycle[cycle.len() - 2]].retain(|next| *next != cycle[0]);
         }
-    }
-}
-
-impl fmt::Display for Faults {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.iter().map(Fault::to_string).collect::<Vec<_>>().join("\n"))
     }
 }
 

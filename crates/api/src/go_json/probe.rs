@@ -25,16 +25,9 @@ pub(super) fn container_type(name: &str) -> &str {
 }
 
 /// The result is returned as an error, since no value is ever produced.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 struct Asked(String);
-
-impl std::fmt::Display for Asked {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for Asked {}
 
 impl Error for Asked {
     fn custom<T: std::fmt::Display>(message: T) -> Self {
