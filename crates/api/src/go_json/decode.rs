@@ -245,25 +245,17 @@ impl<'de> Deserializer<'de> for &mut Decoder<'_> {
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        if self.peek() == b'[' {
-            self.at += 1;
-            return visitor.visit_seq(List { decoder: self, is_first: true, has_ended: false });
+        match self.enter(b'[') {
+            Some(elements) => visitor.visit_seq(elements),
+            None => Err(self.mismatch(&probe::list_type(visitor))),
         }
-        if self.take_null() {
-            return visitor.visit_seq(List { decoder: self, is_first: false, has_ended: true });
-        }
-        Err(self.mismatch(&probe::list_type(visitor)))
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        if self.peek() == b'{' {
-            self.at += 1;
-            return visitor.visit_map(Map { decoder: self, is_first: true, has_ended: false });
+        match self.enter(b'{') {
+            Some(entries) => visitor.visit_map(entries),
+            None => Err(self.mismatch(&probe::map_type(visitor))),
         }
-        if self.take_null() {
-            return visitor.visit_map(Map { decoder: self, is_first: false, has_ended: true });
-        }
-        Err(self.mismatch(&probe::map_type(visitor)))
     }
 
     fn deserialize_struct<V: Visitor<'de>>(
@@ -310,11 +302,7 @@ impl Decoder<'_> {
         // The first unknown key is an error, so there is no need to note more. A body may contain a great many.
         let mut has_unknown = false;
         self.at += 1;
-        while self.skip_spaces() != b'}' {
-            if self.peek() == b',' {
-                self.at += 1;
-                self.skip_spaces();
-            }
+        while !self.has_ended(b'}') {
             let key_at = self.at;
             let key = self.take_string()?;
             self.skip_spaces();
@@ -335,7 +323,6 @@ impl Decoder<'_> {
             }
             self.take_value()?;
         }
-        self.at += 1;
         self.drop_older_spellings(&mut members);
         Ok(members)
     }
@@ -407,18 +394,17 @@ impl<'de> MapAccess<'de> for Members<'_, '_> {
     }
 }
 
-/// The elements of a list.
-struct List<'d, 'a> {
+/// The elements of a list, or the entries of an object that is read as a map.
+struct Elements<'d, 'a> {
     decoder: &'d mut Decoder<'a>,
-    is_first: bool,
     has_ended: bool,
 }
 
-impl<'de> SeqAccess<'de> for List<'_, '_> {
+impl<'de> SeqAccess<'de> for Elements<'_, '_> {
     type Error = Error;
 
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
-        self.has_ended = self.has_ended || self.decoder.has_ended(b']', &mut self.is_first);
+        self.has_ended = self.has_ended || self.decoder.has_ended(b']');
         if self.has_ended {
             return Ok(None);
         }
@@ -427,18 +413,11 @@ impl<'de> SeqAccess<'de> for List<'_, '_> {
     }
 }
 
-/// The entries of an object that is read as a map.
-struct Map<'d, 'a> {
-    decoder: &'d mut Decoder<'a>,
-    is_first: bool,
-    has_ended: bool,
-}
-
-impl<'de> MapAccess<'de> for Map<'_, '_> {
+impl<'de> MapAccess<'de> for Elements<'_, '_> {
     type Error = Error;
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
-        self.has_ended = self.has_ended || self.decoder.has_ended(b'}', &mut self.is_first);
+        self.has_ended = self.has_ended || self.decoder.has_ended(b'}');
         if self.has_ended {
             return Ok(None);
         }
@@ -459,18 +438,25 @@ impl<'de> MapAccess<'de> for Map<'_, '_> {
     }
 }
 
-impl Decoder<'_> {
+impl<'a> Decoder<'a> {
+    /// Moves past this opening bracket, or past `null`, which has no elements. `None` for any other value.
+    fn enter(&mut self, opening: u8) -> Option<Elements<'_, 'a>> {
+        if self.peek() == opening {
+            self.at += 1;
+            return Some(Elements { decoder: self, has_ended: false });
+        }
+        self.take_null().then_some(Elements { decoder: self, has_ended: true })
+    }
+
     /// Moves to the next element, or past the closing bracket.
-    fn has_ended(&mut self, closing: u8, is_first: &mut bool) -> bool {
+    fn has_ended(&mut self, closing: u8) -> bool {
         let next = self.skip_spaces();
         if next == closing {
             self.at += 1;
-            return true;
-        }
-        if !std::mem::take(is_first) {
+        } else if next == b',' {
             self.at += 1;
             self.skip_spaces();
         }
-        false
+        next == closing
     }
 }

@@ -36,8 +36,8 @@ impl Scanner<'_> {
     fn value(&mut self, depth: usize) -> Result<(), Error> {
         const CONTEXT: &str = "looking for beginning of value";
         match self.peek()? {
-            b'{' => self.object(depth + 1),
-            b'[' => self.list(depth + 1),
+            b'{' => self.container(b'}', depth + 1),
+            b'[' => self.container(b']', depth + 1),
             b'"' => self.string(),
             b'-' | b'0'..=b'9' => self.number(),
             b't' => self.literal("true"),
@@ -47,45 +47,27 @@ impl Scanner<'_> {
         }
     }
 
-    fn object(&mut self, depth: usize) -> Result<(), Error> {
-        self.enter(depth)?;
-        if self.peek_after_spaces()? == b'}' {
-            self.at += 1;
-            return Ok(());
-        }
-        loop {
-            if self.peek_after_spaces()? != b'"' {
-                return Err(self.unexpected("looking for beginning of object key string"));
-            }
-            self.string()?;
-            if self.peek_after_spaces()? != b':' {
-                return Err(self.unexpected("after object key"));
-            }
-            self.at += 1;
-            self.peek_after_spaces()?;
-            self.value(depth)?;
-            match self.peek_after_spaces()? {
-                b',' => self.at += 1,
-                b'}' => break,
-                _ => return Err(self.unexpected("after object key:value pair")),
-            }
+    /// An object or a list, from its opening bracket to this closing one.
+    fn container(&mut self, closing: u8, depth: usize) -> Result<(), Error> {
+        if depth > DEPTH_MAX {
+            return Err(Error::new("exceeded max depth"));
         }
         self.at += 1;
-        Ok(())
-    }
-
-    fn list(&mut self, depth: usize) -> Result<(), Error> {
-        self.enter(depth)?;
-        if self.peek_after_spaces()? == b']' {
+        if self.peek_after_spaces()? == closing {
             self.at += 1;
             return Ok(());
         }
+        let is_object = closing == b'}';
         loop {
+            if is_object {
+                self.key()?;
+            }
             self.peek_after_spaces()?;
             self.value(depth)?;
             match self.peek_after_spaces()? {
                 b',' => self.at += 1,
-                b']' => break,
+                next if next == closing => break,
+                _ if is_object => return Err(self.unexpected("after object key:value pair")),
                 _ => return Err(self.unexpected("after array element")),
             }
         }
@@ -93,10 +75,14 @@ impl Scanner<'_> {
         Ok(())
     }
 
-    /// Skips the opening bracket.
-    fn enter(&mut self, depth: usize) -> Result<(), Error> {
-        if depth > DEPTH_MAX {
-            return Err(Error::new("exceeded max depth"));
+    /// A key with its colon.
+    fn key(&mut self) -> Result<(), Error> {
+        if self.peek_after_spaces()? != b'"' {
+            return Err(self.unexpected("looking for beginning of object key string"));
+        }
+        self.string()?;
+        if self.peek_after_spaces()? != b':' {
+            return Err(self.unexpected("after object key"));
         }
         self.at += 1;
         Ok(())
