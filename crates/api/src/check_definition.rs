@@ -186,48 +186,43 @@ pub struct AgentCheckDefinition {
 }
 }
 
-/// Moves the fields that both forms of check have.
-macro_rules! common_fields {
-    ($from:ident => $to:ident { $($own:ident: $value:expr,)* }) => {
-        $to {
-            $($own: $value,)*
-            name: $from.name,
-            notes: $from.notes,
-            status: $from.status,
-            script_args: $from.script_args,
-            http: $from.http,
-            header: $from.header,
-            method: $from.method,
-            body: $from.body,
-            disable_redirects: $from.disable_redirects,
-            tcp: $from.tcp,
-            tcp_use_tls: $from.tcp_use_tls,
-            udp: $from.udp,
-            grpc: $from.grpc,
-            grpc_use_tls: $from.grpc_use_tls,
-            h2ping: $from.h2ping,
-            h2ping_use_tls: $from.h2ping_use_tls,
-            tls_server_name: $from.tls_server_name,
-            tls_skip_verify: $from.tls_skip_verify,
-            docker_container_id: $from.docker_container_id,
-            shell: $from.shell,
-            os_service: $from.os_service,
-            alias_node: $from.alias_node,
-            alias_service: $from.alias_service,
-            ttl: $from.ttl,
-            interval: $from.interval,
-            timeout: $from.timeout,
-            deregister_critical_service_after: $from.deregister_critical_service_after,
-            success_before_passing: $from.success_before_passing,
-            failures_before_warning: $from.failures_before_warning,
-            failures_before_critical: $from.failures_before_critical,
-            output_max_size: $from.output_max_size,
-        }
-    };
-}
-
 impl From<ServiceCheckDefinition> for AgentCheckDefinition {
     fn from(check: ServiceCheckDefinition) -> Self {
-        common_fields!(check => Self { id: check.id, service_id: String::new(), token: String::new(), })
+        Self {
+            id: check.id,
+            service_id: String::new(),
+            token: String::new(),
+            name: check.name,
+            notes: check.notes,
+            status: check.status,
+            script_args: check.script_args,
+            http: check.http,
+            header: check.header,
+            method: check.method,
+            body: check.body,
+            disable_redirects: check.disable_redirects,
+            tcp: check.tcp,
+            tcp_use_tls: check.tcp_use_tls,
+            udp: check.udp,
+            grpc: check.grpc,
+            grpc_use_tls: check.grpc_use_tls,
+            h2ping: check.h2ping,
+            h2ping_use_tls: check.h2ping_use_tls,
+            tls_server_name: check.tls_server_name,
+            tls_skip_verify: check.tls_skip_verify,
+            docker_container_id: check.docker_container_id,
+            shell: check.shell,
+            os_service: check.os_service,
+            alias_node: check.alias_node,
+            alias_service: check.alias_service,
+            ttl: check.ttl,
+            interval: check.interval,
+            timeout: check.timeout,
+            deregister_critical_service_after: check.deregister_critical_service_after,
+            success_before_passing: check.success_before_passing,
+            failures_before_warning: check.failures_before_warning,
+            failures_before_critical: check.failures_before_critical,
+            output_max_size: check.output_max_size,
+        }
     }
 }
