@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use super::{Builder, State};
 use crate::link::{self, Blueprint};
-use crate::schema::{self, LinkKind};
+use crate::schema::LinkKind;
 use crate::signals::Port;
 use crate::value::Value;
 
@@ -186,8 +186,7 @@ impl<'b, T: Value> Contact<'b, T> {
     /// Other signals wait meanwhile, so the run sees and changes states as one step. If `start` is `stop`, nothing
     /// runs.
     pub fn nested<U: Value>(self, start: Self, stop: Contact<'b, U>) -> Contact<'b, U> {
-        let kind = LinkKind::Nested { stops: stop.position_in(self.builder).into_iter().collect() };
-        self.link_to("nested", kind, Some(start), None, link::pass::<T>());
+        self.nested_until(start, [stop.into()]);
         stop
     }
 
@@ -227,16 +226,11 @@ impl<'b, T: Value> Contact<'b, T> {
         code: Blueprint,
     ) {
         let Some(to) = targets.into_iter().map(|target| target.position_in(self.builder)).collect() else { return };
-        let Some(state) = state.map_or(Some(None), |it| it.position_in(self.builder).map(Some)) else { return };
-        let draft = &mut *self.builder.0.borrow_mut();
-        let label = label.to_owned();
-        let system = draft.current;
-        draft.schema.links.push(schema::Link { label, system, kind, from: self.position, to, state });
-        draft.code.links.push(code);
+        self.builder.add_link(label, kind, self.position, to, state, code);
     }
 
     pub(super) fn position_in(self, builder: &Builder) -> Option<usize> {
-        builder.own(self.builder, self.position, |schema| &schema.contacts[self.position].path)
+        builder.own(self.builder, self.position, |schema, contact| &schema.contacts[contact].path)
     }
 }
 

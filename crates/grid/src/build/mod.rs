@@ -28,6 +28,7 @@ pub use self::stop::Stop;
 pub use self::switch::Switch;
 use crate::check::{Fault, Faults, Problem, check};
 use crate::codec::{clone_signal, copy_state};
+use crate::link::Blueprint;
 use crate::schema::{self, LinkKind, ROOT, Role, Schema, path_in, type_name};
 use crate::slots::Slots;
 use crate::system::{Code, Limits, StaticSystem};
@@ -187,12 +188,14 @@ impl Builder {
     }
 
     fn unnamed_contact<T: Value>(&self) -> Contact<'_, T> {
+        self.add_contact(self.next_unnamed_path(), Role::Internal)
+    }
+
+    fn next_unnamed_path(&self) -> String {
         let mut draft = self.0.borrow_mut();
         let system = draft.current;
         draft.unnamed[system] += 1;
-        let path = draft.path_here(&format!("#{}", draft.unnamed[system]));
-        drop(draft);
-        self.add_contact(path, Role::Internal)
+        draft.path_here(&format!("#{}", draft.unnamed[system]))
     }
 
     fn add_contact<T: Value>(&self, path: String, role: Role) -> Contact<'_, T> {
@@ -216,12 +219,27 @@ impl Builder {
         Contact::new(self, draft.schema.contacts.len() - 1)
     }
 
+    fn add_link(
+        &self,
+        label: &str,
+        kind: LinkKind,
+        from: usize,
+        to: Vec<usize>,
+        state: Option<State<'_, ()>>,
+        code: Blueprint,
+    ) {
+        let Some(state) = state.map_or(Some(None), |it| it.position_in(self).map(Some)) else { return };
+        let draft = &mut *self.0.borrow_mut();
+        draft.schema.links.push(schema::Link { label: label.to_owned(), system: draft.current, kind, from, to, state });
+        draft.code.links.push(code);
+    }
+
     /// The position of an item, if its `owner` is this builder.
-    fn own(&self, owner: &Self, position: usize, path: impl FnOnce(&Schema) -> &String) -> Option<usize> {
+    fn own(&self, owner: &Self, position: usize, path: fn(&Schema, usize) -> &String) -> Option<usize> {
         if std::ptr::eq(self, owner) {
             return Some(position);
         }
-        let path = path(&owner.0.borrow().schema).clone();
+        let path = path(&owner.0.borrow().schema, position).clone();
         self.0.borrow_mut().faults.push(Fault { path, problem: Problem::Foreign });
         None
     }
@@ -256,7 +274,7 @@ impl<'b, S> State<'b, S> {
     }
 
     fn position_in(self, builder: &Builder) -> Option<usize> {
-        builder.own(self.builder, self.position, |schema| &schema.states[self.position].path)
+        builder.own(self.builder, self.position, |schema, state| &schema.states[state].path)
     }
 }
 

@@ -29,8 +29,7 @@ impl<'b, T: Value> Contact<'b, T> {
     /// ```
     pub fn nested_until(self, start: Self, stops: impl IntoIterator<Item = Stop<'b>>) {
         let stops = stops.into_iter().filter_map(|stop| stop.0.position_in(self.builder)).collect();
-        let code = link::flat_map::<(), T, _>(|(), value| [value]);
-        self.link_to("nested", LinkKind::Nested { stops }, Some(start), None, code);
+        self.link_to("nested", LinkKind::Nested { stops }, Some(start), None, link::pass::<T>());
     }
 }
 

@@ -202,7 +202,11 @@ pub(crate) fn path_in(system: &str, name: &str) -> String {
 
 /// The name of a type without module paths, which change when code moves.
 pub(crate) fn type_name<T>() -> String {
-    let words = std::any::type_name::<T>().split_inclusive(|it: char| !(it.is_alphanumeric() || "_:".contains(it)));
+    without_module_paths(std::any::type_name::<T>())
+}
+
+fn without_module_paths(name: &str) -> String {
+    let words = name.split_inclusive(|it: char| !(it.is_alphanumeric() || "_:".contains(it)));
     words.filter_map(|word| word.rsplit("::").next()).collect()
 }
 
