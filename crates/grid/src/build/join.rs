@@ -5,7 +5,7 @@
 use std::mem;
 use std::sync::{Arc, Mutex};
 
-use super::{Builder, Contact, State};
+use super::{Contact, State};
 use crate::link;
 use crate::schema::LinkKind;
 use crate::value::Value;
@@ -27,13 +27,13 @@ impl<'b, T: Value> Contact<'b, T> {
         trigger: Contact<'b, U>,
         len_max: usize,
     ) -> Contact<'b, Vec<T>> {
-        let join = Join::new(self.builder, list);
-        join.side("collect", self, move |list, value| {
+        let joined = self.builder.unnamed_contact::<Vec<T>>();
+        self.join_side("collect", list, joined, move |list, value| {
             list.push(value);
             (list.len() >= len_max).then(|| mem::take(list))
         });
-        join.side("until", trigger, |list, _| Some(mem::take(list)));
-        join.joined
+        trigger.join_side("until", list, joined, |list, _| Some(mem::take(list)));
+        joined
     }
 
     /// Pairs each signal with the latest one on `other`, which `latest` keeps. Until there has been one, that is its
@@ -72,39 +72,29 @@ impl<'b, T: Value> Contact<'b, T> {
         latest: State<'b, (Option<T>, Option<U>)>,
         other: Contact<'b, U>,
     ) -> Contact<'b, (T, U)> {
-        let join = Join::new(self.builder, latest);
-        join.side("combine_latest", self, |(left, right), value| {
+        let joined = self.builder.unnamed_contact::<(T, U)>();
+        self.join_side("combine_latest", latest, joined, |(left, right), value| {
             *left = Some(value);
             left.clone().zip(right.clone())
         });
-        join.side("combine_latest", other, |(left, right), value| {
+        other.join_side("combine_latest", latest, joined, |(left, right), value| {
             *right = Some(value);
             left.clone().zip(right.clone())
         });
-        join.joined
-    }
-}
-
-/// A state, and the contact that the links which use it lead to.
-struct Join<'b, S, U> {
-    state: State<'b, S>,
-    joined: Contact<'b, U>,
-}
-
-impl<'b, S: Value, U: Value> Join<'b, S, U> {
-    fn new(builder: &'b Builder, state: State<'b, S>) -> Self {
-        Self { state, joined: builder.unnamed_contact() }
+        joined
     }
 
-    fn side<T: Value>(
-        &self,
+    /// Adds one side of a join: a link from this contact to `joined`.
+    fn join_side<S: Value, U: Value>(
+        self,
         label: &str,
-        from: Contact<'b, T>,
+        state: State<'b, S>,
+        joined: Contact<'b, U>,
         step: impl Fn(&mut S, T) -> Option<U> + Send + Sync + 'static,
     ) {
-        if from.position_in(self.joined.builder).is_some() {
+        if self.position_in(joined.builder).is_some() {
             let code = link::flat_map::<Arc<Mutex<S>>, T, _>(step);
-            from.link_to(label, LinkKind::Map, Some(self.joined), Some(self.state.untyped()), code);
+            self.link_to(label, LinkKind::Map, Some(joined), Some(state.untyped()), code);
         }
     }
 }
