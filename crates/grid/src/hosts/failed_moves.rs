@@ -6,14 +6,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::messages::Routers;
+use super::troubles::Problem;
 use crate::deployment::{Trouble, TroubleKind};
 
 /// The wait after a failure grows by half between these, because each attempt pauses the subsystem.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
-
-/// What a [`Trouble`] promises.
-const MESSAGE_CHARS_MAX: usize = 1_000;
 
 /// By the name of the instance.
 #[derive(Default)]
@@ -22,7 +20,7 @@ pub(super) struct FailedMoves(BTreeMap<String, FailedMove>);
 struct FailedMove {
     /// The node on which the subsystem stays.
     from: String,
-    message: String,
+    trouble: Trouble,
     at: Instant,
     backoff: Duration,
 }
@@ -30,8 +28,8 @@ struct FailedMove {
 impl FailedMoves {
     pub(super) fn add(&mut self, now: Instant, name: &str, from: &str, message: &str) {
         let backoff = self.0.get(name).map_or(BACKOFF_MIN, |last| BACKOFF_MAX.min(last.backoff * 3 / 2));
-        let message = message.chars().take(MESSAGE_CHARS_MAX).collect();
-        self.0.insert(name.to_owned(), FailedMove { from: from.to_owned(), message, at: now, backoff });
+        let trouble = Problem::new(TroubleKind::Move, message).of(name);
+        self.0.insert(name.to_owned(), FailedMove { from: from.to_owned(), trouble, at: now, backoff });
     }
 
     /// Forgets the subsystems that have left their host since.
@@ -46,11 +44,6 @@ impl FailedMoves {
     }
 
     pub(super) fn troubles(&self) -> impl Iterator<Item = Trouble> {
-        self.0.iter().map(|(name, failed)| Trouble {
-            subsystem: name.clone(),
-            kind: TroubleKind::Move,
-            message: failed.message.clone(),
-            ..Trouble::default()
-        })
+        self.0.values().map(|failed| failed.trouble.clone())
     }
 }
