@@ -37,6 +37,7 @@ pub struct Load {
 /// What one actor has reported last.
 pub(super) type Gauge = Arc<Mutex<Report>>;
 
+#[derive(Default)]
 pub(super) struct Report {
     pub(super) counts: Vec<u64>,
     pub(super) mean_tick_seconds: Option<f64>,
@@ -52,9 +53,7 @@ impl Monitor {
         let gauge = |top: &usize| {
             let load = Load { path: schema.systems[*top].path.clone(), ..Load::default() };
             let counts = vec![0; schema.contacts.len()];
-            let (queues, watermarks) = Default::default();
-            let report = Report { counts, mean_tick_seconds: None, load, queues, watermarks };
-            (*top, Arc::new(Mutex::new(report)))
+            (*top, Arc::new(Mutex::new(Report { counts, load, ..Report::default() })))
         };
         Self { feed, system: system.clone(), gauges: tops.iter().map(gauge).collect() }
     }

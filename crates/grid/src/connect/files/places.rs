@@ -57,7 +57,7 @@ impl Scope {
     }
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Places {
     /// The log's name, which is absolute. A series of dated files has no file with that name.
     pub(super) path: PathBuf,

@@ -27,6 +27,7 @@ const LANE_COST: usize = 5;
 /// A spill costs about as much as so many signals, and one more for each output so far.
 const SPILL_COST: usize = 32;
 
+#[derive(Default)]
 pub(super) struct Wave {
     system: usize,
     runs: Range<u32>,
@@ -60,9 +61,7 @@ impl Origins {
 
 impl Wave {
     pub(super) fn new(machine: &mut Machine, system: usize, inputs: Lane) -> Self {
-        let (origins, jobs, made_for_first, next, next_tick, has_ties, outputs, loss) = Default::default();
-        let runs = 0..inputs.len() as u32;
-        let mut wave = Self { system, runs, origins, jobs, made_for_first, next, next_tick, has_ties, outputs, loss };
+        let mut wave = Self { system, runs: 0..inputs.len() as u32, ..Self::default() };
         wave.next.push(machine, inputs);
         wave
     }

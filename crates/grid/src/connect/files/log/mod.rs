@@ -35,7 +35,7 @@ pub(super) struct Rules<'a> {
     pub(super) is_taken: &'a dyn Fn(FileId) -> bool,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Log {
     pub(super) partition: u16,
     pub(super) places: Places,
@@ -81,22 +81,13 @@ impl Log {
         };
         Self {
             partition: stored.partition,
-            warned: None,
             places: Places { path, target, learned, given: stored.given, scope },
             omitted_at: stored.omitted_at,
             copies: stored.copies,
             entries: stored.files.into_iter().map(Entry::stored).collect(),
-            ignored: Vec::new(),
-            listed: BTreeSet::new(),
             start: stored.start,
             forgotten: stored.forgotten,
-            watch: Watch::default(),
-            last_seen: None,
-            doubted_since: None,
-            births: None,
-            births_seen: None,
-            contents: Contents::default(),
-            archive: None,
+            ..Self::default()
         }
     }
 
