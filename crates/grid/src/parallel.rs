@@ -21,7 +21,7 @@ use crate::engine::Machine;
 use crate::reach::Reach;
 use crate::runner::Runner;
 use crate::schema::ROOT;
-use crate::signals::{Port, Signals};
+use crate::signals::{Port, Signals, each_contact};
 use crate::system::StaticSystem;
 use crate::value::{Error, Value};
 
@@ -197,7 +197,7 @@ fn merge(workers: &mut [Worker], shares: Vec<Share>, front: &mut Machine, output
     let mut contacts = Vec::new();
     for (at, (worker, share)) in workers.iter_mut().zip(shares).enumerate() {
         let list = worker.machine.unload(share.outputs);
-        contacts.push(worker::each_contact(worker.machine.load(list)));
+        contacts.push(each_contact(worker.machine.load(list)));
         runs.extend(share.runs.into_iter().map(|(run, count)| (run, at, count)));
         worker.machine.move_counts(front);
     }

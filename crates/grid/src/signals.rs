@@ -101,6 +101,11 @@ pub(crate) fn values_of<T: Value>(column: Box<dyn Column>) -> Vec<T> {
     *(column as Box<dyn Any>).downcast().expect(FOREIGN_PORT)
 }
 
+/// The contact of each signal in the [order](Signals::order) of a list.
+pub(crate) fn each_contact(order: impl IntoIterator<Item = (u32, usize)>) -> impl Iterator<Item = u32> {
+    order.into_iter().flat_map(|(contact, count)| std::iter::repeat_n(contact, count))
+}
+
 impl Signals {
     /// An empty list.
     pub fn new() -> Self {
@@ -169,8 +174,7 @@ impl Signals {
     /// Each signal in order: the position of its contact in the [schema](crate::schema), and its value.
     pub fn iter(&self) -> impl Iterator<Item = (usize, &dyn fmt::Debug)> {
         let mut shown = vec![0; self.columns.len()];
-        let contacts = self.order.iter().flat_map(|(contact, count)| std::iter::repeat_n(*contact, *count));
-        contacts.filter_map(move |contact| {
+        each_contact(self.order.iter().copied()).filter_map(move |contact| {
             let column = self.columns.iter().position(|(it, _)| *it == contact)?;
             shown[column] += 1;
             Some((contact as usize, self.columns[column].1.show(shown[column] - 1)))

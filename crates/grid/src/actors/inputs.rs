@@ -1,10 +1,9 @@
 //! The calls that an actor has yet to answer, kept to name the one that panics.
 
 use std::collections::VecDeque;
-use std::iter::repeat_n;
 
 use crate::engine::Machine;
-use crate::signals::{Column, Signals};
+use crate::signals::{Column, Signals, each_contact};
 
 /// How much of a value an error quotes. Hosts quote as much.
 const QUOTE_CHARS_MAX: usize = 1_000;
@@ -43,7 +42,7 @@ impl Inputs {
     /// Names the unanswered call at this position: by its value if there is a copy, and otherwise by its number.
     pub(super) fn name(&self, machine: &Machine, position: usize) -> Option<String> {
         let order = self.batches.iter().flat_map(|batch| &batch.order);
-        let contacts = Vec::from_iter(order.flat_map(|(contact, count)| repeat_n(*contact, *count)));
+        let contacts = Vec::from_iter(each_contact(order.copied()));
         let unanswered: usize = self.batches.iter().map(|batch| batch.unanswered).sum();
         let (contact, later) = contacts.get(contacts.len() - unanswered + position..)?.split_first()?;
         let later = later.iter().filter(|it| *it == contact).count();

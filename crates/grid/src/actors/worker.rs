@@ -6,10 +6,10 @@
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
+use std::mem;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::task::Poll;
-use std::{iter, mem};
 
 use quorate_actor::{
     Actor, Address, Context, Directive, Failure, Mailbox, Overflow, Props, SendError, SpawnError, Strategy, System,
@@ -24,7 +24,7 @@ use crate::engine::{Call, Machine, Stage, TURN};
 use crate::flow::{Feed, batch_max, panic_text};
 use crate::link::AnyState;
 use crate::lock;
-use crate::signals::Signals;
+use crate::signals::{Signals, each_contact};
 use crate::system::StaticSystem;
 
 pub(super) enum Message {
@@ -193,14 +193,14 @@ impl Worker {
     fn admit(&mut self, caller: Caller, signals: Signals) {
         self.caller = Some(caller);
         self.inputs.push(&signals);
-        for contact in load(&mut self.stage.machine, signals) {
+        for contact in each_contact(self.stage.machine.load(signals)) {
             let signal = self.stage.machine.admit(contact);
             self.stage.admit(signal);
         }
     }
 
     fn take_answers(&mut self, system: usize, Answers { counts, outputs }: Answers) {
-        let mut contacts = load(&mut self.stage.machine, outputs);
+        let mut contacts = each_contact(self.stage.machine.load(outputs));
         for (call, count) in Callee::of(&mut self.callees, system).sent.drain(..counts.len()).zip(counts) {
             self.stage.answer(call, |machine, outputs| {
                 outputs.extend(contacts.by_ref().take(count).map(|contact| machine.admit(contact)));
@@ -257,11 +257,6 @@ impl Worker {
         let is_own = |system| schema.outwards(system).find(|it| self.tops.contains(it)) == Some(self.top);
         report.watermarks = self.stage.machine.watermarks(is_own).collect();
     }
-}
-
-/// Loads a list, and returns the contact of each signal.
-fn load(machine: &mut Machine, signals: Signals) -> impl Iterator<Item = u32> + use<> {
-    machine.load(signals).into_iter().flat_map(|(contact, count)| iter::repeat_n(contact, count))
 }
 
 /// An actor that has ended is no error here, so that the flow's error names that one and not this one.

@@ -1,7 +1,6 @@
 //! What one thread of a parallel runner does.
 
 use std::any::Any;
-use std::iter;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Mutex;
 
@@ -10,7 +9,7 @@ use crate::engine::{Machine, Progress, Run, Surroundings};
 use crate::lock;
 use crate::reach::{Reach, Resources};
 use crate::schema::ROOT;
-use crate::signals::Signals;
+use crate::signals::{Signals, each_contact};
 use crate::slots::Signal;
 
 /// To work out its reach, a run looks at all its signals. For each so many, it fires a link before it does so again.
@@ -29,11 +28,6 @@ impl<'a> Feed<'a> {
     pub(super) fn new(machine: &'a mut Machine, order: Vec<(u32, usize)>) -> Self {
         Self { machine, inputs: Box::new(each_contact(order).enumerate()) }
     }
-}
-
-/// The contact of each signal in the order of a list.
-pub(super) fn each_contact(order: Vec<(u32, usize)>) -> impl Iterator<Item = u32> {
-    order.into_iter().flat_map(|(contact, count)| iter::repeat_n(contact, count))
 }
 
 /// What one thread has made in one call.
