@@ -38,7 +38,12 @@ impl VirtualActors for Shared {
         name.starts_with(PREFIX).then(|| Virtual { name: name.clone(), cluster: Cluster(self) }.into_pid())
     }
 
-    fn send(&self, packet: Packet) -> Delivery {
+    fn send(&self, mut packet: Packet) -> Delivery {
+        if let Some(reply_to) = &mut packet.reply_to
+            && is_observed()
+        {
+            reply_to.mark_as_virtual();
+        }
         self.host.send(packet)
     }
 
@@ -65,15 +70,10 @@ impl<M: Protocol> Route<M> for Virtual {
     }
 
     fn send(&self, envelope: Envelope<M>) -> Delivery {
-        let Ok(mut packet) = self.cluster.remote().encode(self.name.clone(), envelope) else {
+        let Ok(packet) = self.cluster.remote().encode(self.name.clone(), envelope) else {
             return Delivery::done(Err(SendError::Unencodable));
         };
-        if let Some(reply_to) = &mut packet.reply_to
-            && is_observed()
-        {
-            reply_to.mark_as_virtual();
-        }
-        self.cluster.0.host.send(packet)
+        VirtualActors::send(&*self.cluster.0, packet)
     }
 }
 

@@ -34,6 +34,8 @@ enum Errand {
     AskLater(Duration, Reply<()>),
     /// After 50 ms, it is passed on with its reply, so many times.
     Relay(u32, Reply<()>),
+    /// This clerk is asked to save.
+    Delegate(Address<Errand>, Reply<()>),
 }
 
 struct Clerk {
@@ -74,6 +76,7 @@ impl Actor for Clerk {
                 next.ask(|it| Errand::Save(0, it)).await.map_err(|error| error.to_string())?;
                 reply
             }
+            Errand::Delegate(to, reply) => to.ask(|it| Errand::Save(0, it)).await.map(|()| reply)?,
             Errand::Relay(0, reply) => reply,
             Errand::Relay(hops, reply) => {
                 sleep(SECOND / 20).await;
@@ -165,6 +168,18 @@ async fn a_handler_waits_for_an_actor_that_can_not_start_without_its_journal() {
         journal.set_opens_fail_after(None);
         assert_eq!(answers.await, [Ok(()); 80]);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_handler_also_waits_through_an_address_that_came_in_a_message() {
+    let journal = Flaky::new([]);
+    let a = &hosts(1, || clerks(&journal)).await[0];
+    ask(a, 0, |reply| Errand::Save(0, reply)).await.unwrap();
+    journal.set_opens_fail_after(Some(Duration::ZERO));
+    let answer = a.address("clerk", "0").ask(|reply| Errand::Delegate(a.address("clerk", "1"), reply)).timeout(LONG);
+    sleep(30 * SECOND).await;
+    journal.set_opens_fail_after(None);
+    assert_eq!(answer.await, Ok(()));
 }
 
 /// The last of these outlasts the hang time-out.
