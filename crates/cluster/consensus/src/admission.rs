@@ -120,7 +120,7 @@ impl Transfer {
     /// Begins a transfer, unless one is already in progress.
     pub(crate) fn begin(&self) -> Option<UnderWay<'_>> {
         let begun = self.under_way.send_if_modified(|under_way| !std::mem::replace(under_way, true));
-        begun.then_some(UnderWay(self))
+        if begun { Some(UnderWay(self)) } else { None }
     }
 }
 
@@ -130,5 +130,16 @@ pub(crate) struct UnderWay<'a>(&'a Transfer);
 impl Drop for UnderWay<'_> {
     fn drop(&mut self) {
         self.0.under_way.send_replace(false);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_refused_transfer_does_not_end_the_one_in_progress() {
+        let transfer = super::Transfer::default();
+        let _first = transfer.begin().unwrap();
+        assert!(transfer.begin().is_none());
+        assert!(transfer.is_under_way());
     }
 }
