@@ -18,6 +18,8 @@ struct Entry {
     last_read: Option<Instant>,
     /// When the commit has begun that is under way.
     commit: Option<Instant>,
+    /// A pipeline may start before the one that it replaces is dropped.
+    holders: usize,
 }
 
 impl Entry {
@@ -34,7 +36,7 @@ impl Entry {
 #[derive(Clone, Default)]
 pub(crate) struct Lags(Arc<Mutex<BTreeMap<String, Entry>>>);
 
-/// The entry of one source. It is removed when this is dropped.
+/// The entry of one source. It is removed when the last of these is dropped.
 pub(crate) struct LagEntry {
     lags: Lags,
     name: String,
@@ -42,8 +44,10 @@ pub(crate) struct LagEntry {
 
 impl Lags {
     pub(crate) fn entry(&self, name: &str) -> LagEntry {
+        let mut entries = lock(&self.0);
+        let holders = entries.get(name).map_or(0, |it| it.holders) + 1;
         // Opening the source and the sinks can hang too.
-        lock(&self.0).insert(name.to_owned(), Entry { last_read: Some(Instant::now()), ..Entry::default() });
+        entries.insert(name.to_owned(), Entry { holders, last_read: Some(Instant::now()), ..Entry::default() });
         LagEntry { lags: self.clone(), name: name.to_owned() }
     }
 
@@ -85,6 +89,22 @@ impl LagEntry {
 
 impl Drop for LagEntry {
     fn drop(&mut self) {
-        lock(&self.lags.0).remove(&self.name);
+        self.change(|entry| entry.holders -= 1);
+        lock(&self.lags.0).retain(|_, entry| entry.holders > 0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_lag_outlasts_the_earlier_pipeline_of_its_name() {
+        let lags = super::Lags::default();
+        let old = lags.entry("a");
+        let new = lags.entry("a");
+        new.set(Some(super::Lag::default()));
+        drop(old);
+        assert_eq!(lags.all().len(), 1);
+        drop(new);
+        assert!(lags.all().is_empty());
     }
 }
