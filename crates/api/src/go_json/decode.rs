@@ -251,6 +251,19 @@ impl<'de> Deserializer<'de> for &mut Decoder<'_> {
         }
     }
 
+    /// Like Go with an array, this skips further elements.
+    fn deserialize_tuple<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Error> {
+        let start = self.at;
+        let tuple = self.deserialize_any(visitor)?;
+        // Its visitor doesn't read on to the closing bracket.
+        self.at = start;
+        self.take_value().map(|_| tuple)
+    }
+
+    fn deserialize_tuple_struct<V: Visitor<'de>>(self, _: &str, len: usize, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_tuple(len, visitor)
+    }
+
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         match self.enter(b'{') {
             Some(entries) => visitor.visit_map(entries),
@@ -291,7 +304,7 @@ impl<'de> Deserializer<'de> for &mut Decoder<'_> {
     }
 
     serde::forward_to_deserialize_any! {
-        i8 i16 i32 i128 u16 u32 u128 f32 char unit unit_struct tuple tuple_struct enum identifier
+        i8 i16 i32 i128 u16 u32 u128 f32 char unit unit_struct enum identifier
     }
 }
 

@@ -25,6 +25,11 @@ fn keys_match_without_regard_to_case_and_the_last_counts() {
 }
 
 #[test]
+fn a_list_goes_on_after_a_tuple() {
+    assert_eq!(from_slice::<Vec<(u8, u8)>>(b"[[1,2], [3,4,[5]], [6,7]]").unwrap(), [(1, 2), (3, 4), (6, 7)]);
+}
+
+#[test]
 fn a_short_body_does_not_become_a_gigabyte() {
     let checks = |count: usize| format!(r#"{{"Checks":[{{}}{}]}}"#, ",{}".repeat(count - 1));
     assert_eq!(from_slice::<Registration>(checks(10_000).as_bytes()).unwrap().checks.len(), 10_000);
