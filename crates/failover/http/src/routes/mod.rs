@@ -81,6 +81,10 @@ fn fit(pattern: &'static str, segments: &[String]) -> Option<Result<Arguments, R
         match part.trim_end_matches('?').strip_prefix('{').and_then(|name| name.strip_suffix('}')) {
             Some("server") => server = Some((segments.next()?, segments.next()?)),
             Some("other") => other = Some((segments.next()?, segments.next()?)),
+            // Hooks get a UID that has the time and a colon before the id.
+            Some(name @ "recovery") => {
+                drop(arguments.segments.insert(name, segments.next()?.rsplit(':').next()?.into()))
+            }
             Some(name) => drop(arguments.segments.insert(name, segments.next()?.clone())),
             None if segments.next()? == part => {}
             None => return None,
