@@ -24,6 +24,7 @@ pub mod percent;
 pub mod printable;
 pub mod quote;
 mod split_mix;
+pub mod strconv;
 pub mod task;
 pub mod text_file;
 pub mod throttle;

@@ -1,58 +1,19 @@
 //! Go's conventions for text, where clients can see them: string literals, numbers and booleans.
 
+use quorate_base::strconv;
+
 /// The contents of a double-quoted Go string literal; `None` if Go reports a syntax error.
 pub(crate) fn unquote(inner: &str) -> Option<Vec<u8>> {
     let mut bytes = Vec::with_capacity(inner.len());
-    let mut rest = inner;
-    while let Some(character) = rest.chars().next() {
+    let mut characters = inner.chars();
+    while let Some(character) = characters.next() {
         match character {
             '\n' | '"' => return None,
-            '\\' => rest = unescape(&rest[1..], &mut bytes)?,
-            _ => {
-                let (plain, after) = rest.split_at(character.len_utf8());
-                bytes.extend_from_slice(plain.as_bytes());
-                rest = after;
-            }
+            '\\' => bytes.extend(strconv::unescape(&mut characters)?),
+            _ => bytes.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes()),
         }
     }
     Some(bytes)
-}
-
-/// Parses an escape after its backslash, and returns the rest.
-fn unescape<'a>(text: &'a str, bytes: &mut Vec<u8>) -> Option<&'a str> {
-    let number = |digits_from: usize, count: usize, radix: u32| {
-        let digits = text.get(digits_from..digits_from + count)?;
-        digits.chars().all(|c| c.is_digit(radix)).then_some(())?;
-        Some((u32::from_str_radix(digits, radix).ok()?, &text[digits_from + count..]))
-    };
-    let plain = match text.as_bytes().first()? {
-        b'a' => 0x07,
-        b'b' => 0x08,
-        b'f' => 0x0c,
-        b'n' => b'\n',
-        b'r' => b'\r',
-        b't' => b'\t',
-        b'v' => 0x0b,
-        b'\\' => b'\\',
-        b'x' => {
-            let (value, rest) = number(1, 2, 16)?;
-            bytes.push(u8::try_from(value).ok()?);
-            return Some(rest);
-        }
-        b'0'..=b'7' => {
-            let (value, rest) = number(0, 3, 8)?;
-            bytes.push(u8::try_from(value).ok()?);
-            return Some(rest);
-        }
-        letter @ (b'u' | b'U') => {
-            let (value, rest) = number(1, if *letter == b'u' { 4 } else { 8 }, 16)?;
-            bytes.extend_from_slice(char::from_u32(value)?.encode_utf8(&mut [0; 4]).as_bytes());
-            return Some(rest);
-        }
-        _ => return None,
-    };
-    bytes.push(plain);
-    Some(&text[1..])
 }
 
 /// Why a text is not the number or boolean that a field needs, in the words of Go's strconv.
@@ -66,11 +27,7 @@ pub(crate) enum ConversionError {
 
 /// Go's `strconv.ParseBool`.
 pub(crate) fn parse_bool(text: &[u8]) -> Result<bool, ConversionError> {
-    match text {
-        b"1" | b"t" | b"T" | b"true" | b"TRUE" | b"True" => Ok(true),
-        b"0" | b"f" | b"F" | b"false" | b"FALSE" | b"False" => Ok(false),
-        _ => Err(ConversionError::Syntax),
-    }
+    std::str::from_utf8(text).ok().and_then(strconv::parse_bool).ok_or(ConversionError::Syntax)
 }
 
 /// Go's `strconv.ParseInt` with base 0 and 64 bits: the prefix determines the base, and underscores may separate

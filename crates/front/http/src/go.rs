@@ -1,6 +1,7 @@
 //! Values as Go's standard library parses and formats them. Clients know its error messages.
 
 pub(crate) use quorate_base::quote::quote;
+pub(crate) use quorate_base::strconv::parse_bool;
 
 /// Parses an unsigned number like Go's `strconv.ParseUint` in base 10, with the same errors.
 pub(crate) fn parse_unsigned(text: &str) -> Result<u64, String> {
@@ -19,15 +20,6 @@ pub(crate) fn parse_signed(text: &str) -> Result<i64, String> {
         return Err(error("invalid syntax"));
     }
     text.parse().map_err(|_| error("value out of range"))
-}
-
-/// Parses a boolean like Go's `strconv.ParseBool`.
-pub(crate) fn parse_bool(text: &str) -> Option<bool> {
-    match text {
-        "1" | "t" | "T" | "TRUE" | "true" | "True" => Some(true),
-        "0" | "f" | "F" | "FALSE" | "false" | "False" => Some(false),
-        _ => None,
-    }
 }
 
 /// A finite number as Go's encoder of JSON writes it: with an exponent only if it is very small or large.

@@ -1,6 +1,7 @@
 //! Parses the values of flags as Go's `flag` package does, with its error messages.
 
 use quorate_base::duration::GoDuration;
+use quorate_base::strconv::parse_bool;
 
 /// Go's message for a value that it can't parse.
 const PARSE_ERROR: &str = "parse error";
@@ -10,11 +11,7 @@ const OUT_OF_RANGE: &str = "value out of range";
 
 /// A boolean.
 pub(crate) fn go_bool(text: &str) -> Result<bool, &'static str> {
-    match text {
-        "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(true),
-        "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(false),
-        _ => Err(PARSE_ERROR),
-    }
+    parse_bool(text).ok_or(PARSE_ERROR)
 }
 
 /// A number without a sign. The prefix sets the base (`0x`, `0o`, `0b`, and `0` alone for 8); `_` is allowed between digits and

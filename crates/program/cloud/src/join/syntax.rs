@@ -4,6 +4,8 @@
 
 use std::str::Chars;
 
+use quorate_base::strconv::unescape;
+
 /// More options than any provider has.
 const OPTIONS_MAX: usize = 64;
 const NEEDS_QUOTES: &str = "a value needs double quotes if it is empty, or has a space or an equals sign";
@@ -50,23 +52,8 @@ fn quoted(characters: &mut Chars<'_>) -> Result<String, &'static str> {
     loop {
         match characters.next().ok_or("a quote is not closed")? {
             '"' => return String::from_utf8(bytes).map_err(|_| "its escapes are not UTF-8"),
-            '\\' => bytes.extend(escape(characters).ok_or(r"an escape is invalid; a backslash is \\")?),
+            '\\' => bytes.extend(unescape(characters).ok_or(r"an escape is invalid; a backslash is \\")?),
             other => bytes.extend(other.encode_utf8(&mut [0; 4]).bytes()),
         }
     }
-}
-
-/// The bytes for what follows a backslash.
-fn escape(characters: &mut Chars<'_>) -> Option<Vec<u8>> {
-    let kind = characters.next()?;
-    let mut number = |first: u32, digits: usize, radix: u32| {
-        (0..digits).try_fold(first, |sum, _| Some(sum * radix + characters.next()?.to_digit(radix)?))
-    };
-    Some(match kind {
-        'x' => vec![number(0, 2, 16)? as u8],
-        '0'..='3' => vec![number(kind.to_digit(8)?, 2, 8)? as u8],
-        'u' => char::from_u32(number(0, 4, 16)?)?.to_string().into_bytes(),
-        'U' => char::from_u32(number(0, 8, 16)?)?.to_string().into_bytes(),
-        _ => vec![b"\x07\x08\x0c\n\r\t\x0b\\\""["abfnrtv\\\"".find(kind)?]],
-    })
 }

@@ -90,9 +90,8 @@ impl Fields {
 
     pub(super) fn flag(&mut self, name: &str) -> bool {
         let flag = match self.text(name).as_str() {
-            "" | "0" | "f" | "F" | "false" | "False" | "FALSE" => Ok(false),
-            "1" | "t" | "T" | "true" | "True" | "TRUE" => Ok(true),
-            _ => Err(format!("cannot parse '{name}' as bool")),
+            "" => Ok(false),
+            text => quorate_base::strconv::parse_bool(text).ok_or_else(|| format!("cannot parse '{name}' as bool")),
         };
         self.or_note(flag)
     }
