@@ -222,3 +222,12 @@ impl Datagrams for UdpSocket {
         self.local_addr()
     }
 }
+
+/// Whether `ip` is of the same family as `network`, and shares its first `length` bits. False if it has fewer bits.
+pub fn is_in_network(ip: IpAddr, network: IpAddr, length: u32) -> bool {
+    match (ip, network) {
+        (IpAddr::V4(ip), IpAddr::V4(network)) => (ip.to_bits() ^ network.to_bits()).leading_zeros() >= length,
+        (IpAddr::V6(ip), IpAddr::V6(network)) => (ip.to_bits() ^ network.to_bits()).leading_zeros() >= length,
+        _ => false,
+    }
+}

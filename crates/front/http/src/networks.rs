@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 use std::str::FromStr;
 
+use quorate_base::network::is_in_network;
+
 /// A network: an address, and how many of its bits count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Network {
@@ -30,12 +32,7 @@ impl FromStr for Network {
 impl Network {
     /// Whether an address is in the network. An IPv4 address written as IPv6 counts as IPv4.
     pub fn contains(&self, address: IpAddr) -> bool {
-        let (bits, total) = match (self.address, address.to_canonical()) {
-            (IpAddr::V4(network), IpAddr::V4(address)) => (u128::from(network.to_bits() ^ address.to_bits()), 32),
-            (IpAddr::V6(network), IpAddr::V6(address)) => (network.to_bits() ^ address.to_bits(), 128),
-            _ => return false,
-        };
-        bits.checked_shr(total - u32::from(self.prefix)).unwrap_or(0) == 0
+        is_in_network(address.to_canonical(), self.address, self.prefix.into())
     }
 }
 

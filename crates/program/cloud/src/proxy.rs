@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use quorate_base::network::is_in_network;
 use quorate_base::percent;
 
 use crate::error::Error;
@@ -74,14 +75,6 @@ fn covers(exception: &str, server: &Origin) -> bool {
             Some(domain) => server.host.ends_with(&format!(".{domain}")),
             None => server.host == host || server.host.ends_with(&format!(".{host}")),
         },
-    }
-}
-
-fn is_in_network(ip: IpAddr, network: IpAddr, length: u32) -> bool {
-    match (ip, network) {
-        (IpAddr::V4(ip), IpAddr::V4(network)) => (ip.to_bits() ^ network.to_bits()).leading_zeros() >= length,
-        (IpAddr::V6(ip), IpAddr::V6(network)) => (ip.to_bits() ^ network.to_bits()).leading_zeros() >= length,
-        _ => false,
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use quorate_base::network::is_in_network;
+
 /// A network: its address and how many bits count.
 type Network = (&'static str, u8);
 
@@ -64,17 +66,8 @@ fn is_in_any(address: IpAddr, networks: &[Network]) -> bool {
     networks.iter().any(|(network, prefix)| network.parse().is_ok_and(|network| contains(network, *prefix, address)))
 }
 
-/// Whether a network contains an address.
+/// Whether a network contains an address. A prefix that is too long stands for the whole address.
 pub(super) fn contains(network: IpAddr, prefix: u8, address: IpAddr) -> bool {
-    match (network, address) {
-        (IpAddr::V4(network), IpAddr::V4(address)) => {
-            let ignored = 32u32.saturating_sub(prefix.into());
-            (network.to_bits() ^ address.to_bits()).checked_shr(ignored).unwrap_or(0) == 0
-        }
-        (IpAddr::V6(network), IpAddr::V6(address)) => {
-            let ignored = 128u32.saturating_sub(prefix.into());
-            (network.to_bits() ^ address.to_bits()).checked_shr(ignored).unwrap_or(0) == 0
-        }
-        _ => false,
-    }
+    let bits: u8 = if network.is_ipv4() { 32 } else { 128 };
+    is_in_network(address, network, prefix.min(bits).into())
 }
