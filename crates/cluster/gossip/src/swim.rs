@@ -7,7 +7,7 @@
 //!   regularly;
 //! - `news`: what members say about each other; `suspicion`: how long a suspect has to refute;
 //! - `spreading`: passing on the news; `rumours`: the broadcast queue; `exchanging`: push/pull;
-//! - `table`, `index`, `graves`: the members; `clock`, `health`: local pauses and health.
+//! - `table`, `graves`: the members; `clock`, `health`: local pauses and health.
 //!
 //! # How fast a death is detected
 //!
@@ -41,7 +41,6 @@ mod effect;
 mod exchanging;
 mod graves;
 mod health;
-mod index;
 mod member;
 mod neighbours;
 mod news;

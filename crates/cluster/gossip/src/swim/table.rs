@@ -1,4 +1,4 @@
-//! The table of all members, this one included: 24 bytes for each, and about 7 to find it by name.
+//! The table of all members, this one included: 24 bytes for each, and about 5 to find it by name.
 //!
 //! Present members (alive or suspect) come first. So a random one is found in constant time, however many are gone. A
 //! *place* is valid until the table next changes.
@@ -6,7 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::index::{Index, PLACES_MAX};
+use hashbrown::HashTable;
+
 use super::member::{Member, Profile};
 use crate::wire::message::Condition;
 
@@ -14,7 +15,7 @@ use crate::wire::message::Condition;
 /// Packets can name any number. In a full table, a newcomer takes the place of the one that has been gone longest.
 pub const MEMBERS_MAX: usize = 65_536;
 
-const _: () = assert!(MEMBERS_MAX < PLACES_MAX);
+const _: () = assert!(MEMBERS_MAX <= 1 << u16::BITS, "the index stores places as u16");
 const _: () = assert!(size_of::<Entry>() == 24);
 
 /// What is known about a member.
@@ -47,14 +48,15 @@ pub(super) struct Table {
     entries: Vec<Entry>,
     /// How many are present.
     present: usize,
-    index: Index,
+    /// The places of the entries, by the hashes of their names.
+    index: HashTable<u16>,
     /// Others don't know it, so they can't choose names whose hashes collide.
     key: u64,
 }
 
 impl Table {
     pub(super) fn new(key: u64) -> Self {
-        Self { entries: Vec::new(), present: 0, index: Index::default(), key }
+        Self { entries: Vec::new(), present: 0, index: HashTable::new(), key }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -72,10 +74,11 @@ impl Table {
 
     pub(super) fn find(&self, node: &str) -> Option<usize> {
         let hash = self.hash(node);
-        self.index.find(hash, |place| {
-            let entry = &self.entries[place];
+        let found = self.index.find(widen(hash), |&place| {
+            let entry = &self.entries[usize::from(place)];
             entry.hash == hash && *entry.profile.node == *node
-        })
+        });
+        found.copied().map(usize::from)
     }
 
     pub(super) fn get(&self, place: usize) -> &Entry {
@@ -103,7 +106,7 @@ impl Table {
             let with_spare = count.max(self.len() + self.len() / 8 + 4);
             self.entries.reserve_exact(with_spare - self.len());
         }
-        self.index.reserve(count, self.entries.iter().map(|entry| entry.hash));
+        self.index.reserve(count - self.entries.len(), hasher(&self.entries));
     }
 
     /// Adds a member that is alive and not in the table. Returns its place, if there was room.
@@ -115,7 +118,7 @@ impl Table {
         let hash = self.hash(&profile.node);
         let place = self.len();
         self.entries.push(Entry { profile, incarnation, since, hash, condition: Condition::Alive });
-        self.index.insert(hash, place);
+        self.index.insert_unique(widen(hash), place as u16, hasher(&self.entries));
         self.swap(place, self.present);
         self.present += 1;
         Some(self.present - 1)
@@ -146,14 +149,19 @@ impl Table {
     pub(super) fn remove(&mut self, place: usize) {
         let last = self.len() - 1;
         self.swap(place, last);
-        let hash = self.entries[last].hash;
-        self.index.remove(hash, last, |place| self.entries[place].hash);
+        if let Ok(found) = self.index.find_entry(widen(self.entries[last].hash), |&place| usize::from(place) == last) {
+            found.remove();
+        }
         self.entries.pop();
     }
 
     fn swap(&mut self, one: usize, other: usize) {
         if one != other {
-            self.index.swap((self.entries[one].hash, one), (self.entries[other].hash, other));
+            let places = [one as u16, other as u16];
+            let hashes = places.each_ref().map(hasher(&self.entries));
+            if let [Some(first), Some(second)] = self.index.get_disjoint_mut(hashes, |at, &place| place == places[at]) {
+                std::mem::swap(first, second);
+            }
             self.entries.swap(one, other);
         }
     }
@@ -172,9 +180,19 @@ impl Table {
             word[..part.len()].copy_from_slice(part);
             hash = mix(hash, u64::from_le_bytes(word));
         }
-        // A quarter of a million cells need fewer bits than these.
+        // A quarter of a million buckets need fewer bits than these.
         (hash >> 32) as u32
     }
+}
+
+/// Returns the hash under which the index stores a place.
+fn hasher(entries: &[Entry]) -> impl Fn(&u16) -> u64 {
+    move |&place| widen(entries[usize::from(place)].hash)
+}
+
+/// Repeats a hash in both halves, because hashbrown takes the bucket from the lowest bits and a tag from the highest.
+fn widen(hash: u32) -> u64 {
+    (u64::from(hash) << 32) | u64::from(hash)
 }
 
 #[cfg(test)]
