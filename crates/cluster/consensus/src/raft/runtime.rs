@@ -27,8 +27,9 @@ const TIMER_FROM: Duration = Duration::from_micros(10);
 pub(crate) struct HostRuntime(tokio::runtime::Runtime);
 
 impl AsyncRuntime for HostRuntime {
-    type JoinError = Ended;
-    type JoinHandle<T: Send + 'static> = JoinHandle<T>;
+    type JoinError = oneshot::error::RecvError;
+    /// Dropping this does not end the task.
+    type JoinHandle<T: Send + 'static> = oneshot::Receiver<T>;
     type Sleep = Sleep;
     type Instant = TokioInstant;
     type TimeoutError = tokio::time::error::Elapsed;
@@ -39,7 +40,7 @@ impl AsyncRuntime for HostRuntime {
     type Oneshot = TokioOneshot;
     type Mutex<T: Send + 'static> = TokioMutex<T>;
 
-    fn spawn<T>(future: T) -> JoinHandle<T::Output>
+    fn spawn<T>(future: T) -> Self::JoinHandle<T::Output>
     where
         T: Future + Send + 'static,
         T::Output: Send + 'static,
@@ -54,7 +55,7 @@ impl AsyncRuntime for HostRuntime {
             // Only calls from outside any host's tasks get here, and `Consensus` makes none.
             None => quorate_base::Host::real().spawn(task),
         }
-        JoinHandle(receiver)
+        receiver
     }
 
     fn sleep(duration: Duration) -> Sleep {
@@ -77,7 +78,7 @@ impl AsyncRuntime for HostRuntime {
         TokioRuntime::timeout_at(deadline, future)
     }
 
-    fn is_panic(_: &Ended) -> bool {
+    fn is_panic(_: &Self::JoinError) -> bool {
         // A task of a stopped host ends the same way. Neither has a result.
         false
     }
@@ -142,22 +143,6 @@ impl Future for Sleep {
         self.poll(context)
     }
 }
-
-/// Returns a task's result. Dropping this does not end the task.
-pub(crate) struct JoinHandle<T>(oneshot::Receiver<T>);
-
-impl<T> Future for JoinHandle<T> {
-    type Output = Result<T, Ended>;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        Pin::new(&mut self.0).poll(context).map_err(|_| Ended)
-    }
-}
-
-/// The task ended without a result, because it panicked or its host stopped.
-#[derive(Clone, Copy, Debug, thiserror::Error)]
-#[error("the task ended without a result")]
-pub(crate) struct Ended;
 
 /// The randomness of the host whose task is running.
 pub(crate) struct HostRng;
