@@ -27,22 +27,15 @@ pub(crate) struct Gunzip {
 
 impl Default for Gunzip {
     fn default() -> Self {
-        let input = Input { bytes: Vec::new(), read: 0, is_unfed: true, has_ended: false };
+        let input = Input { bytes: Vec::new(), read: 0, has_ended: false };
         Self { decoder: GzDecoder::new(input), plain: Vec::new(), taken: 0 }
     }
 }
 
 impl Gunzip {
-    /// Whether no bytes have arrived yet.
-    pub(crate) fn is_unfed(&self) -> bool {
-        self.decoder.get_ref().is_unfed
-    }
-
     /// Adds compressed bytes.
     pub(crate) fn feed(&mut self, bytes: &[u8]) {
-        let input = self.decoder.get_mut();
-        input.is_unfed &= bytes.is_empty();
-        input.bytes.extend_from_slice(bytes);
+        self.decoder.get_mut().bytes.extend_from_slice(bytes);
     }
 
     /// Says that no more bytes will arrive.
@@ -85,7 +78,6 @@ impl Gunzip {
 struct Input {
     bytes: Vec<u8>,
     read: usize,
-    is_unfed: bool,
     has_ended: bool,
 }
 

@@ -80,11 +80,6 @@ pub struct ArchiveReader {
 }
 
 impl ArchiveReader {
-    /// Whether no bytes have arrived yet.
-    pub fn is_unfed(&self) -> bool {
-        self.unpacker.gunzip.is_unfed()
-    }
-
     /// Adds the next bytes of the archive.
     pub fn feed(&mut self, bytes: &[u8]) {
         self.unpacker.gunzip.feed(bytes);

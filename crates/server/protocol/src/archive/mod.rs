@@ -22,7 +22,11 @@ pub const RECORD_BYTES: usize = 200;
 
 /// Reads an archive of either format as it arrives: feed it bytes, take records.
 #[derive(Default)]
-pub struct ArchiveReader(Reader);
+pub struct ArchiveReader {
+    reader: Reader,
+    /// Whether the first byte, which decides the format, has arrived.
+    has_begun: bool,
+}
 
 enum Reader {
     Consul(Box<quorate_archive::ArchiveReader>),
@@ -38,12 +42,11 @@ impl Default for Reader {
 impl ArchiveReader {
     /// Adds the next bytes of the archive.
     pub fn feed(&mut self, bytes: &[u8]) {
-        match &mut self.0 {
-            Reader::Consul(reader) if reader.is_unfed() && bytes.first() == native::KIND.file.magic.first() => {
-                let mut native = NativeReader::default();
-                native.feed(bytes);
-                self.0 = Reader::Native(Box::new(native));
-            }
+        if !self.has_begun && bytes.first() == native::KIND.file.magic.first() {
+            self.reader = Reader::Native(Box::default());
+        }
+        self.has_begun |= !bytes.is_empty();
+        match &mut self.reader {
             Reader::Consul(reader) => reader.feed(bytes),
             Reader::Native(reader) => reader.feed(bytes),
         }
@@ -51,7 +54,7 @@ impl ArchiveReader {
 
     /// Signals that no more bytes will arrive.
     pub fn end_input(&mut self) {
-        match &mut self.0 {
+        match &mut self.reader {
             Reader::Consul(reader) => reader.end_input(),
             Reader::Native(reader) => reader.end_input(),
         }
@@ -60,7 +63,7 @@ impl ArchiveReader {
     /// Continues reading and appends the restored records to `records`. None of them may take effect before
     /// [`Next::End`].
     pub fn next(&mut self, records: &mut Vec<Record>) -> Result<Next, ArchiveError> {
-        match &mut self.0 {
+        match &mut self.reader {
             Reader::Consul(reader) => reader.next(records),
             Reader::Native(reader) => reader.next(records),
         }
