@@ -1,5 +1,6 @@
 //! Unpacks gzip that arrives in pieces, a bounded amount at a time.
 
+use std::collections::VecDeque;
 use std::io::{self, BufRead, Read};
 
 use flate2::bufread::GzDecoder;
@@ -27,7 +28,7 @@ pub(crate) struct Gunzip {
 
 impl Default for Gunzip {
     fn default() -> Self {
-        let input = Input { bytes: Vec::new(), read: 0, has_ended: false };
+        let input = Input { bytes: VecDeque::new(), has_ended: false };
         Self { decoder: GzDecoder::new(input), plain: Vec::new(), taken: 0 }
     }
 }
@@ -35,7 +36,7 @@ impl Default for Gunzip {
 impl Gunzip {
     /// Adds compressed bytes.
     pub(crate) fn feed(&mut self, bytes: &[u8]) {
-        self.decoder.get_mut().bytes.extend_from_slice(bytes);
+        self.decoder.get_mut().bytes.extend(bytes);
     }
 
     /// Says that no more bytes will arrive.
@@ -52,7 +53,7 @@ impl Gunzip {
         self.plain.truncate(length + *unpacked.as_ref().unwrap_or(&0));
         let input = self.decoder.get_ref();
         match unpacked {
-            Ok(0) if !input.rest().is_empty() => Err(io::Error::other("bytes follow its end")),
+            Ok(0) if !input.bytes.is_empty() => Err(io::Error::other("bytes follow its end")),
             Ok(0) if !input.has_ended => Ok(Unpacked::Starved),
             Ok(0) => Ok(Unpacked::End),
             Ok(_) => Ok(Unpacked::More),
@@ -76,15 +77,8 @@ impl Gunzip {
 
 /// Compressed bytes that have arrived. Until the input has ended, reading past them is `WouldBlock`.
 struct Input {
-    bytes: Vec<u8>,
-    read: usize,
+    bytes: VecDeque<u8>,
     has_ended: bool,
-}
-
-impl Input {
-    fn rest(&self) -> &[u8] {
-        &self.bytes[self.read..]
-    }
 }
 
 impl Read for Input {
@@ -97,17 +91,13 @@ impl Read for Input {
 
 impl BufRead for Input {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        if self.rest().is_empty() && !self.has_ended {
+        if self.bytes.is_empty() && !self.has_ended {
             return Err(io::ErrorKind::WouldBlock.into());
         }
-        Ok(self.rest())
+        self.bytes.fill_buf()
     }
 
     fn consume(&mut self, length: usize) {
-        self.read += length;
-        if self.read == self.bytes.len() {
-            self.bytes.clear();
-            self.read = 0;
-        }
+        self.bytes.consume(length);
     }
 }
