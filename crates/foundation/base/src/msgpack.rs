@@ -51,8 +51,8 @@ pub enum Value<'a> {
 
 impl<'a> Value<'a> {
     /// Reads the value in `bytes`, whose end [`Scan`] has found.
-    pub fn read(bytes: &'a [u8]) -> Result<Self, Malformed> {
-        Reader { rest: bytes }.value(DEPTH_MAX)
+    pub fn read(mut bytes: &'a [u8]) -> Result<Self, Malformed> {
+        read_value(&mut bytes, DEPTH_MAX)
     }
 
     /// Reads the value at the start of `rest`, and leaves what follows it. The scan limits how much memory that takes.
@@ -121,33 +121,24 @@ impl<'a> Value<'a> {
     }
 }
 
-struct Reader<'a> {
-    rest: &'a [u8],
-}
-
-impl<'a> Reader<'a> {
-    fn value(&mut self, depth: usize) -> Result<Value<'a>, Malformed> {
-        let depth = depth.checked_sub(1).ok_or(Malformed::TooDeep)?;
-        let (head, length) = Head::read(self.rest)?.ok_or(Malformed::Short)?;
-        self.take(length)?;
-        Ok(match head {
-            Head::Nil => Value::Nil,
-            Head::Bool(flag) => Value::Bool(flag),
-            Head::Unsigned(number) => Value::Unsigned(number),
-            Head::Signed(number) => Value::Signed(number),
-            Head::Float(number) => Value::Float(number),
-            Head::Bytes(length) => Value::Bytes(self.take(length)?),
-            Head::List(count) => Value::List((0..count).map(|_| self.value(depth)).collect::<Result<_, _>>()?),
-            Head::Map(count) => {
-                let pair = |_| Ok((self.value(depth)?, self.value(depth)?));
-                Value::Map((0..count).map(pair).collect::<Result<_, Malformed>>()?)
-            }
-        })
-    }
-
-    fn take(&mut self, length: usize) -> Result<&'a [u8], Malformed> {
-        self.rest.split_off(..length).ok_or(Malformed::Short)
-    }
+/// Takes a value of at most `depth` levels from the start of `rest`.
+fn read_value<'a>(rest: &mut &'a [u8], depth: usize) -> Result<Value<'a>, Malformed> {
+    let depth = depth.checked_sub(1).ok_or(Malformed::TooDeep)?;
+    let (head, length) = Head::read(rest)?.ok_or(Malformed::Short)?;
+    *rest = &rest[length..];
+    Ok(match head {
+        Head::Nil => Value::Nil,
+        Head::Bool(flag) => Value::Bool(flag),
+        Head::Unsigned(number) => Value::Unsigned(number),
+        Head::Signed(number) => Value::Signed(number),
+        Head::Float(number) => Value::Float(number),
+        Head::Bytes(length) => Value::Bytes(rest.split_off(..length).ok_or(Malformed::Short)?),
+        Head::List(count) => Value::List((0..count).map(|_| read_value(rest, depth)).collect::<Result<_, _>>()?),
+        Head::Map(count) => {
+            let pair = |_| Ok((read_value(rest, depth)?, read_value(rest, depth)?));
+            Value::Map((0..count).map(pair).collect::<Result<_, Malformed>>()?)
+        }
+    })
 }
 
 /// The first bytes of a value: its type, and its length if it has one.
