@@ -24,18 +24,13 @@ pub struct Member {
 }
 
 /// An entry's place in history. Two logs that contain the same id agree on everything up to it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
+#[display("{term}-{index}")]
 pub struct LogId {
     /// The term of the leader that created the entry.
     pub term: u64,
     /// The entry's position. The first is 0, which is always the first membership.
     pub index: u64,
-}
-
-impl fmt::Display for LogId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.term, self.index)
-    }
 }
 
 /// Which server this one votes for. It is durable before any other server hears of it.
@@ -78,7 +73,8 @@ impl Membership {
 
 /// A command for the application, encoded. On the server where it was created it also carries the original, so that it
 /// needn't be decoded there to be applied.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Display)]
+#[display("{self:?}")]
 pub struct Command {
     bytes: Bytes,
     /// A `Mutex<Option<C>>`, where `C` is the application's type. Empty once the command was applied.
@@ -136,7 +132,8 @@ impl fmt::Debug for Command {
 }
 
 /// The content of an entry.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("{self:?}")]
 pub enum Payload {
     /// Nothing: a new leader's first entry.
     Blank,
@@ -147,7 +144,8 @@ pub enum Payload {
 }
 
 /// One entry of the log.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("{id}: {payload}")]
 pub struct Entry {
     /// Its place in history.
     pub id: LogId,

@@ -1,7 +1,5 @@
 //! The identity that a node claims.
 
-use std::fmt;
-
 use uuid::Uuid;
 
 /// What a node does in the cluster.
@@ -14,7 +12,10 @@ pub enum Role {
 }
 
 /// Who a node is.
-#[derive(Clone, Debug, PartialEq, Eq)]
+///
+/// The name is displayed in quotes, because the other side chose it.
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("{name:?} ({id})")]
 pub struct Identity {
     /// Its identity, which it keeps for good.
     pub id: Uuid,
@@ -27,11 +28,4 @@ pub struct Identity {
     /// The cluster whose state it keeps. `None` for a server that belongs to no cluster yet, and for client agents.
     /// Servers of different clusters refuse each other.
     pub cluster: Option<Uuid>,
-}
-
-impl fmt::Display for Identity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Quoted, because the other side chose the name.
-        write!(f, "{:?} ({})", self.name, self.id)
-    }
 }

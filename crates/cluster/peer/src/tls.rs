@@ -369,17 +369,13 @@ impl Parts {
 }
 
 /// The host's wall clock, for the library.
+#[derive(derive_more::Debug)]
+#[debug("Clock")]
 struct Clock(Arc<dyn WallClock>);
 
 impl Clock {
     fn now(&self) -> UnixTime {
         UnixTime::since_unix_epoch(Duration::from_millis(self.0.now_ms()))
-    }
-}
-
-impl fmt::Debug for Clock {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Clock")
     }
 }
 

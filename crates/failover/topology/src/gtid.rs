@@ -22,8 +22,9 @@ enum Origin {
 type Range = (u64, u64);
 
 /// A set of transactions.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, derive_more::Debug)]
 #[serde(try_from = "String", into = "String")]
+#[debug("'{self}'")]
 pub struct Gtids(
     /// Ranges are sorted, and neither overlap nor touch. No list is empty.
     BTreeMap<Origin, Vec<Range>>,
@@ -238,12 +239,6 @@ impl fmt::Display for Gtids {
             }
         }
         Ok(())
-    }
-}
-
-impl fmt::Debug for Gtids {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "'{self}'")
     }
 }
 

@@ -16,8 +16,9 @@ const PREFIX_BYTES: usize = 16;
 
 /// Where a database server listens. The host has only letters, digits and `.-_:`, so it is safe in SQL and in a shell,
 /// although it may come from the network.
-#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize, derive_more::Debug)]
 #[serde(try_from = "String", into = "String")]
+#[debug("{self}")]
 pub struct InstanceKey {
     /// The start of the host, filled up with zeros. The leader mostly compares keys, and this saves following the
     /// pointer.
@@ -88,12 +89,6 @@ impl fmt::Display for InstanceKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { host, port, .. } = self;
         if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
-    }
-}
-
-impl fmt::Debug for InstanceKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
     }
 }
 

@@ -26,7 +26,10 @@ const API_VERSION: &str = "2019-07-07";
 const RESOURCE: &str = "https://storage.azure.com";
 
 /// A container of a storage account.
-#[derive(Clone, Debug)]
+///
+/// It is displayed as its URL.
+#[derive(Clone, Debug, derive_more::Display)]
+#[display("{endpoint}/{name}")]
 pub struct Container {
     /// Its name.
     pub name: String,
@@ -131,12 +134,5 @@ impl ObjectStore for Blobs<'_> {
 
     fn delete(&self, id: Id) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move { deleted(self.send(Method::DELETE, &self.url(id, &[]), &[], Bytes::new()).await?) })
-    }
-}
-
-/// Its URL.
-impl std::fmt::Display for Container {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(formatter, "{}/{}", self.endpoint, self.name)
     }
 }

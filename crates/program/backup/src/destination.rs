@@ -13,15 +13,19 @@ use crate::snapshot::Snapshot;
 use crate::{azure, directory, google, in_time, offload, s3};
 
 /// A place for snapshots.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, derive_more::Display)]
 pub enum Destination {
     /// A directory, which is created if needed.
+    #[display("{}", _0.display())]
     Directory(PathBuf),
     /// S3-compatible storage.
+    #[display("s3://{}/{}", _0.name, _0.key(""))]
     S3(Box<s3::Bucket>),
     /// Azure Blob Storage.
+    #[display("{_0}/")]
     Azure(Box<azure::Container>),
     /// Google Cloud Storage.
+    #[display("gs://{}/", _0.name)]
     Google(Box<google::Bucket>),
 }
 
@@ -89,16 +93,5 @@ impl Destination {
             Self::Azure(container) => Opened::Store(Box::new(azure::Blobs::of(container).await?)),
             Self::Google(bucket) => Opened::Store(Box::new(google::Objects::of(bucket).await?)),
         })
-    }
-}
-
-impl std::fmt::Display for Destination {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Directory(path) => write!(f, "{}", path.display()),
-            Self::S3(bucket) => write!(f, "s3://{}/{}", bucket.name, bucket.key("")),
-            Self::Azure(container) => write!(f, "{container}/"),
-            Self::Google(bucket) => write!(f, "gs://{}/", bucket.name),
-        }
     }
 }

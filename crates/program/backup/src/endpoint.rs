@@ -1,6 +1,5 @@
 //! The address of an object store, and the URLs there; pure.
 
-use std::fmt;
 use std::net::IpAddr;
 
 use http::Uri;
@@ -8,7 +7,10 @@ use http::uri::Authority;
 use quorate_base::percent;
 
 /// The address of a server.
-#[derive(Clone, Debug)]
+///
+/// It is displayed as the URL without a final slash.
+#[derive(Clone, Debug, derive_more::Display)]
+#[display("{}{path}", self.origin())]
 pub struct Endpoint {
     scheme: String,
     authority: Authority,
@@ -45,13 +47,6 @@ impl Endpoint {
         } else {
             format!("{scheme}://{bucket}.{authority}{path}")
         }
-    }
-}
-
-/// The URL without a final slash.
-impl fmt::Display for Endpoint {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}{}", self.origin(), self.path)
     }
 }
 

@@ -12,7 +12,8 @@ pub(crate) const NAME_PREFIX: &str = "consul-";
 const NS_PER_MS: u64 = 1_000_000;
 
 /// The id of a snapshot. Later ones are greater.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
+#[display("{_0:019}")]
 pub struct Id(u64);
 
 impl Id {
@@ -35,12 +36,6 @@ impl Id {
 
     pub(crate) fn since(self, earlier: Self) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
-    }
-}
-
-impl std::fmt::Display for Id {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{:019}", self.0)
     }
 }
 

@@ -1,12 +1,11 @@
 //! Text that must not be printed.
 
-use std::fmt;
-
 /// What is shown in place of a secret, as in Consul.
 pub(crate) const HIDDEN: &str = "hidden";
 
 /// A key, password or token.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, derive_more::Debug)]
+#[debug("{HIDDEN}")]
 pub struct Secret(String);
 
 impl Secret {
@@ -25,11 +24,5 @@ impl From<String> for Secret {
 impl From<&str> for Secret {
     fn from(text: &str) -> Self {
         Self(text.to_owned())
-    }
-}
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(HIDDEN)
     }
 }

@@ -9,11 +9,13 @@ use serde_json::Value;
 use super::keys::Key;
 
 /// Where a value comes from.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum Origin {
     /// A line of a file, counted from 1, and the name of the key there.
+    #[display("{}:{_1}: {_2:?}", _0.display())]
     File(Arc<PathBuf>, usize, &'static str),
     /// A flag, by its name without dashes.
+    #[display("-{_0}")]
     Flag(&'static str),
 }
 
@@ -50,15 +52,6 @@ impl Entry {
         match &self.origin {
             Origin::File(_, _, name) if *name != self.key.path && !self.key.path.starts_with("failover.") => Some(name),
             _ => None,
-        }
-    }
-}
-
-impl std::fmt::Display for Origin {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::File(path, line, name) => write!(f, "{}:{line}: {name:?}", path.display()),
-            Self::Flag(name) => write!(f, "-{name}"),
         }
     }
 }

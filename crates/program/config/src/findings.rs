@@ -99,19 +99,12 @@ impl Findings {
 }
 
 /// Why a configuration is refused: every error on a line of its own, file and line first.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", .0.join("\n"))]
 pub struct ConfigError(pub Vec<String>);
 
 impl ConfigError {
     pub(super) fn of(errors: Vec<Finding>) -> Self {
         Self(Finding::lines(errors))
-    }
-}
-
-impl std::error::Error for ConfigError {}
-
-impl std::fmt::Display for ConfigError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0.join("\n"))
     }
 }

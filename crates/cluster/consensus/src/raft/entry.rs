@@ -1,30 +1,10 @@
 //! Makes our entries usable as openraft's own, so that a write converts nothing except memberships.
 
-use std::fmt;
-
 use openraft::entry::{RaftEntry, RaftPayload};
 
 use crate::protocol::{Command, Entry, Payload};
 use crate::raft::convert;
 use crate::raft::type_config::{RaftLogId, RaftMembership};
-
-impl fmt::Display for Command {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self, f)
-    }
-}
-
-impl fmt::Display for Payload {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self, f)
-    }
-}
-
-impl fmt::Display for Entry {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.id, self.payload)
-    }
-}
 
 impl RaftPayload for Payload {
     type D = Command;

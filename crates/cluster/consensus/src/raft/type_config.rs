@@ -3,7 +3,6 @@
 //! There is one leader per term, as in the Raft paper; openraft's default allows several.
 
 use std::cmp::Ordering;
-use std::fmt;
 
 use openraft::RaftTypeConfig;
 use openraft::impls::{BoxedErrorSource, InlineBatch};
@@ -21,14 +20,8 @@ use crate::raft::runtime::HostRuntime;
 pub(crate) struct TypeConfig;
 
 /// A server's identity, for openraft. It is public in name only, because openraft's traits demand public types.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct RaftId(pub(crate) NodeId);
-
-impl fmt::Display for RaftId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
 
 /// openraft's storage suite identifies servers by number.
 #[cfg(test)]
@@ -40,16 +33,11 @@ impl From<u64> for RaftId {
 
 /// A term and its candidate, for openraft. openraft's own version wraps the term of a log id in a type. With ours it is
 /// a plain number, so our [`Entry`] can be openraft's too, and none needs converting.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("{term} of {node}")]
 pub(crate) struct LeaderId {
     pub(crate) term: u64,
     pub(crate) node: RaftId,
-}
-
-impl fmt::Display for LeaderId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} of {}", self.term, self.node)
-    }
 }
 
 impl PartialOrd for LeaderId {

@@ -1,7 +1,6 @@
 //! A server's binary log, and positions in it.
 
 use std::cmp::Ordering;
-use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -60,7 +59,8 @@ pub enum BinlogFormat {
 }
 
 /// A place in a sequence of log files.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
+#[display("{file}:{offset}")]
 pub struct Position {
     /// The file's name; empty if it is unknown.
     pub file: String,
@@ -86,11 +86,5 @@ impl Ord for Position {
 impl PartialOrd for Position {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
-    }
-}
-
-impl fmt::Display for Position {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.file, self.offset)
     }
 }

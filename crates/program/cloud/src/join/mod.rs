@@ -10,7 +10,6 @@ mod syntax;
 #[cfg(test)]
 mod tests;
 
-use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,7 +43,9 @@ trait Provider: Send + Sync {
 }
 
 /// A valid entry. It prints without its secrets.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug, derive_more::Display)]
+#[debug("{self}")]
+#[display("{}", options.shown())]
 pub struct Query {
     options: Options,
     provider: Arc<dyn Provider>,
@@ -105,15 +106,3 @@ impl PartialEq for Query {
 }
 
 impl Eq for Query {}
-
-impl fmt::Display for Query {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.options.shown())
-    }
-}
-
-impl fmt::Debug for Query {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, formatter)
-    }
-}

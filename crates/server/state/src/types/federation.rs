@@ -1,6 +1,5 @@
 //! What datacenters agree on, and what they copy from each other.
 
-use std::fmt;
 use std::sync::Arc;
 
 use uuid::Uuid;
@@ -135,13 +134,16 @@ pub struct FederationMember {
 }
 
 /// Something that is replicated from one datacenter to others.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
 pub enum Feed {
     /// Policies, roles and global tokens.
+    #[display("ACLs")]
     Acls,
     /// The keys with this prefix.
+    #[display("keys under {}", _0.as_bytes().escape_ascii())]
     Keys(Key),
     /// All config entries. Exists since format 9.
+    #[display("config entries")]
     Config,
 }
 
@@ -155,16 +157,6 @@ impl Feed {
             Self::Config => vec![Topic::Config],
             Self::Acls => vec![Topic::Tokens, Topic::Rules],
             Self::Keys(prefix) => vec![Topic::KeysUnder(prefix.clone())],
-        }
-    }
-}
-
-impl fmt::Display for Feed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Config => f.write_str("config entries"),
-            Self::Acls => f.write_str("ACLs"),
-            Self::Keys(prefix) => write!(f, "keys under {}", prefix.as_bytes().escape_ascii()),
         }
     }
 }

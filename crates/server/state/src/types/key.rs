@@ -10,7 +10,8 @@ use super::{Index, SessionId, Stamp};
 const INLINE_BYTES_MAX: usize = 38;
 
 /// A key: arbitrary bytes, in byte order.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("{:?}", String::from_utf8_lossy(self.as_bytes()))]
 pub struct Key(Repr);
 
 #[derive(Clone)]
@@ -92,12 +93,6 @@ fn word(bytes: &[u8; INLINE_BYTES_MAX], at: usize) -> u64 {
 impl std::hash::Hash for Key {
     fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
         self.as_bytes().hash(state);
-    }
-}
-
-impl std::fmt::Debug for Key {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{:?}", String::from_utf8_lossy(self.as_bytes()))
     }
 }
 

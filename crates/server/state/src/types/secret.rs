@@ -1,11 +1,10 @@
 //! Texts that must stay out of logs, and how they are compared.
 
-use std::fmt;
-
 use ring::digest::{SHA256, digest};
 
 /// A text that must stay out of logs.
-#[derive(Clone, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Default, PartialEq, Eq, Hash, derive_more::Debug)]
+#[debug("Secret(hidden)")]
 pub struct Secret {
     /// The text itself.
     pub exposed: String,
@@ -24,15 +23,10 @@ impl From<&str> for Secret {
     }
 }
 
-impl fmt::Debug for Secret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Secret(hidden)")
-    }
-}
-
 /// The SHA-256 of a secret. Secrets are looked up and compared only by this, so the time that takes says nothing about
 /// how much of a guess was right.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Debug)]
+#[debug("SecretDigest(hidden)")]
 pub struct SecretDigest([u8; 32]);
 
 impl SecretDigest {
@@ -41,11 +35,5 @@ impl SecretDigest {
         let mut bytes = [0; 32];
         bytes.copy_from_slice(digest(&SHA256, text.as_bytes()).as_ref());
         Self(bytes)
-    }
-}
-
-impl fmt::Debug for SecretDigest {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("SecretDigest(hidden)")
     }
 }

@@ -1,6 +1,5 @@
 //! Internal queries between the members of a pool. Their names start with `_serf_`.
 
-use std::fmt;
 use std::net::SocketAddr;
 
 use bytes::Bytes;
@@ -147,8 +146,9 @@ pub struct NamedMember {
 }
 
 /// The condition of a member, in the terms of serf.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
 #[repr(u8)]
+#[display(rename_all = "lowercase")]
 pub enum Status {
     /// It is alive.
     Alive = 1,
@@ -158,17 +158,6 @@ pub enum Status {
     Left = 3,
     /// It is dead.
     Failed = 4,
-}
-
-impl fmt::Display for Status {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Alive => "alive",
-            Self::Leaving => "leaving",
-            Self::Left => "left",
-            Self::Failed => "failed",
-        })
-    }
 }
 
 /// The fields of [`Versions`], in their order.
