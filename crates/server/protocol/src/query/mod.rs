@@ -43,7 +43,7 @@ pub use select::{FilterText, NODE_META_MAX, NodeMeta, TAGS_MAX, Tags};
 pub use summary::{Overview, ServiceSummary, Summary, SummaryQuery, Tally, Usage};
 
 /// A query about the state.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::From)]
 pub enum Query {
     /// One key. Answered by [`Answer::Key`].
     Key(Key),
@@ -166,13 +166,8 @@ pub enum Query {
     /// The roots of the services' CA. Answered by [`Answer::ServiceRoots`].
     ServiceRoots,
     /// Config entries, intentions, or something that follows from them. Answered by [`Answer::Json`].
+    #[from(ConfigQuery)]
     Config(Box<ConfigQuery>),
-}
-
-impl From<ConfigQuery> for Query {
-    fn from(query: ConfigQuery) -> Self {
-        Self::Config(Box::new(query))
-    }
 }
 
 /// Asks for the instances of a service with their checks.

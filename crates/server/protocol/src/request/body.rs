@@ -26,7 +26,7 @@ pub const LEASE_PREFIX: &str = "quorate/leases/";
 
 requests! {
     /// What is asked.
-    #[derive(Clone, Debug, PartialEq)]
+    #[derive(Clone, Debug, PartialEq, derive_more::From)]
     pub enum Body {
         /// Commits an operation. Consul's servers choose the id of a new prepared query themselves, and answer with
         /// that query in [`Reply::Answered`].
@@ -134,11 +134,13 @@ requests! {
             rules: Rules::new(Read, ReadRate, Data, Nobody, Need::CheckedLater),
         }
         /// A request to the agent's own gossip pool.
+        #[from]
         Pool(request: PoolRequest) => {
             tag: 14,
             rules: request.rules(),
         }
         /// A request to the built-in CA.
+        #[from]
         Ca(request: CaRequest) => {
             tag: 40 since 5,
             rules: request.rules(),
@@ -177,6 +179,7 @@ requests! {
             rules: Rules::new(Write, Unlimited, Data, OnlyServers, Need::Forbidden),
         }
         /// A request about several datacenters.
+        #[from(FederationRequest)]
         Federation(request: Box<FederationRequest>) => {
             tag: 21 since 7,
             rules: request.rules(),
@@ -208,6 +211,7 @@ requests! {
             },
         }
         /// A request to the CA of services.
+        #[from(ServiceCaRequest)]
         ServiceCa(request: Box<ServiceCaRequest>) => {
             tag: 24 since 9,
             rules: request.rules(),
@@ -301,32 +305,8 @@ impl Body {
     }
 }
 
-impl From<PoolRequest> for Body {
-    fn from(request: PoolRequest) -> Self {
-        Self::Pool(request)
-    }
-}
-
-impl From<CaRequest> for Body {
-    fn from(request: CaRequest) -> Self {
-        Self::Ca(request)
-    }
-}
-
-impl From<ServiceCaRequest> for Body {
-    fn from(request: ServiceCaRequest) -> Self {
-        Self::ServiceCa(Box::new(request))
-    }
-}
-
 impl From<ConfigRequest> for Body {
     fn from(request: ConfigRequest) -> Self {
         Self::Config(Box::new(request))
-    }
-}
-
-impl From<FederationRequest> for Body {
-    fn from(request: FederationRequest) -> Self {
-        Self::Federation(Box::new(request))
     }
 }

@@ -22,7 +22,7 @@ use crate::status::{Counts, ServerHealth, Status};
 use crate::txn::TxnAnswer;
 
 /// The reply to a request.
-#[derive(Debug)]
+#[derive(Debug, derive_more::From)]
 pub enum Reply {
     /// The state's answer to an operation.
     Written(Response),
@@ -63,6 +63,7 @@ pub enum Reply {
     /// What the controller answered.
     Control(Bytes),
     /// Something about several datacenters.
+    #[from(FederationReply)]
     Federation(Box<FederationReply>),
     /// What was found, or the explanation.
     Inspected(Box<Inspected>, Freshness),
@@ -70,12 +71,6 @@ pub enum Reply {
     ServiceCa(Box<ServiceCaReply>),
     /// The outcome of a change to a config entry or an intention.
     Configured(Configured),
-}
-
-impl From<FederationReply> for Reply {
-    fn from(reply: FederationReply) -> Self {
-        Self::Federation(Box::new(reply))
-    }
 }
 
 /// For those who pass on requests of any kind, and so have no [`Call`](super::Call).

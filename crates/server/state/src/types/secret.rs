@@ -3,8 +3,9 @@
 use ring::digest::{SHA256, digest};
 
 /// A text that must stay out of logs.
-#[derive(Clone, Default, PartialEq, Eq, Hash, derive_more::Debug)]
+#[derive(Clone, Default, PartialEq, Eq, Hash, derive_more::Debug, derive_more::From)]
 #[debug("Secret(hidden)")]
+#[from(&str)]
 pub struct Secret {
     /// The text itself.
     pub exposed: String,
@@ -14,12 +15,6 @@ impl Secret {
     /// What it is compared by.
     pub fn digest(&self) -> SecretDigest {
         SecretDigest::of(&self.exposed)
-    }
-}
-
-impl From<&str> for Secret {
-    fn from(text: &str) -> Self {
-        Self { exposed: text.to_owned() }
     }
 }
 
