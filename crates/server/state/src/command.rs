@@ -157,6 +157,25 @@ pub enum KeyVerb {
 }
 
 impl KeyVerb {
+    /// Its word in Consul's API.
+    pub fn word(&self) -> &'static str {
+        match self {
+            Self::Set(_) => "set",
+            Self::Cas(..) => "cas",
+            Self::Lock(..) => "lock",
+            Self::Unlock(..) => "unlock",
+            Self::Delete => "delete",
+            Self::DeleteCas(_) => "delete-cas",
+            Self::DeleteTree => "delete-tree",
+            Self::Get => "get",
+            Self::GetOrEmpty => "get-or-empty",
+            Self::GetTree => "get-tree",
+            Self::CheckIndex(_) => "check-index",
+            Self::CheckSession(_) => "check-session",
+            Self::CheckNotExists => "check-not-exists",
+        }
+    }
+
     /// Whether it can change anything.
     pub fn writes(&self) -> bool {
         match self {
@@ -223,6 +242,19 @@ pub enum CatalogVerb {
     Delete,
     /// Delete if the entry was last changed at this index.
     DeleteCas(Index),
+}
+
+impl CatalogVerb {
+    /// Its word in Consul's API.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Set => "set",
+            Self::Cas(_) => "cas",
+            Self::Get => "get",
+            Self::Delete => "delete",
+            Self::DeleteCas(_) => "delete-cas",
+        }
+    }
 }
 
 /// A node, optionally with a service and checks.

@@ -49,19 +49,14 @@ pub(super) async fn apply(call: &Call, operation: &KeyOperation) -> Result<Respo
 pub(super) fn verb_and_entry(operation: &KeyOperation) -> (&'static str, Fields) {
     let key = || Fields::new().with("Key", Binary(operation.key.as_bytes()));
     let pair = |value: &KeyValue| key().with("Value", Binary(&value.value)).with("Flags", value.flags);
-    match &operation.verb {
-        KeyVerb::Set(value) => ("set", pair(value)),
-        KeyVerb::Cas(value, index) => ("cas", pair(value).with("ModifyIndex", index)),
-        KeyVerb::Lock(value, session) => ("lock", pair(value).with("Session", &session.0)),
-        KeyVerb::Unlock(value, session) => ("unlock", pair(value).with("Session", &session.0)),
-        KeyVerb::Delete => ("delete", key()),
-        KeyVerb::DeleteCas(index) => ("delete-cas", key().with("ModifyIndex", index)),
-        KeyVerb::DeleteTree => ("delete-tree", key()),
-        KeyVerb::Get => ("get", key()),
-        KeyVerb::GetOrEmpty => ("get-or-empty", key()),
-        KeyVerb::GetTree => ("get-tree", key()),
-        KeyVerb::CheckIndex(index) => ("check-index", key().with("ModifyIndex", index)),
-        KeyVerb::CheckSession(session) => ("check-session", key().with("Session", &session.0)),
-        KeyVerb::CheckNotExists => ("check-not-exists", key()),
-    }
+    let entry = match &operation.verb {
+        KeyVerb::Set(value) => pair(value),
+        KeyVerb::Cas(value, index) => pair(value).with("ModifyIndex", index),
+        KeyVerb::Lock(value, session) | KeyVerb::Unlock(value, session) => pair(value).with("Session", &session.0),
+        KeyVerb::DeleteCas(index) | KeyVerb::CheckIndex(index) => key().with("ModifyIndex", index),
+        KeyVerb::CheckSession(session) => key().with("Session", &session.0),
+        KeyVerb::Delete | KeyVerb::DeleteTree | KeyVerb::CheckNotExists => key(),
+        KeyVerb::Get | KeyVerb::GetOrEmpty | KeyVerb::GetTree => key(),
+    };
+    (operation.verb.word(), entry)
 }

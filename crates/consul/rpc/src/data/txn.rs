@@ -78,14 +78,11 @@ fn key_step((verb, entry): (&str, Fields)) -> Fields {
 }
 
 fn catalog_step(verb: CatalogVerb, kind: &str, entry: &Json) -> Fields {
-    let (verb, index) = match verb {
-        CatalogVerb::Set => ("set", 0),
-        CatalogVerb::Cas(index) => ("cas", index),
-        CatalogVerb::Get => ("get", 0),
-        CatalogVerb::Delete => ("delete", 0),
-        CatalogVerb::DeleteCas(index) => ("delete-cas", index),
+    let index = match verb {
+        CatalogVerb::Cas(index) | CatalogVerb::DeleteCas(index) => index,
+        CatalogVerb::Set | CatalogVerb::Get | CatalogVerb::Delete => 0,
     };
-    Fields::new().with("Verb", verb).with(kind, Fields::new().with_all(entry).with("ModifyIndex", index))
+    Fields::new().with("Verb", verb.word()).with(kind, Fields::new().with_all(entry).with("ModifyIndex", index))
 }
 
 fn read_answer(result: &Value<'_>) -> Result<TxnAnswer, Error> {

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use quorate_protocol::Body;
-use quorate_state::{CatalogVerb, Deregistration, KeyVerb, Operation, Registration, TxnOperation};
+use quorate_state::{Deregistration, Operation, Registration, TxnOperation};
 use serde::Serialize;
 
 use crate::redact::{Redactor, Tokens};
@@ -77,14 +77,14 @@ impl Touched {
 fn step(operation: &TxnOperation) -> Touched {
     match operation {
         TxnOperation::Key(it) => {
-            Touched::new("KV", key_verb(&it.verb), Some(&String::from_utf8_lossy(it.key.as_bytes())), None)
+            Touched::new("KV", it.verb.word(), Some(&String::from_utf8_lossy(it.key.as_bytes())), None)
         }
         // A node may be named by its id alone.
         TxnOperation::Node(verb, it) => {
-            Touched::new("Node", catalog_verb(*verb), Some(&*it.id).filter(|id| !id.is_empty()), Some(&it.name))
+            Touched::new("Node", verb.word(), Some(&*it.id).filter(|id| !id.is_empty()), Some(&it.name))
         }
-        TxnOperation::Service(verb, it) => Touched::new("Service", catalog_verb(*verb), Some(&it.id), Some(&it.node)),
-        TxnOperation::Check(verb, it) => Touched::new("Check", catalog_verb(*verb), Some(&it.id), Some(&it.node)),
+        TxnOperation::Service(verb, it) => Touched::new("Service", verb.word(), Some(&it.id), Some(&it.node)),
+        TxnOperation::Check(verb, it) => Touched::new("Check", verb.word(), Some(&it.id), Some(&it.node)),
     }
 }
 
@@ -108,34 +108,6 @@ fn deregistered(Deregistration { node, service_id, check_id }: &Deregistration) 
         (service, _) => ("Service", Some(service)),
     };
     Touched::new(r#type, "deregister", name, Some(node))
-}
-
-fn key_verb(verb: &KeyVerb) -> &'static str {
-    match verb {
-        KeyVerb::Set(_) => "set",
-        KeyVerb::Cas(..) => "cas",
-        KeyVerb::Lock(..) => "lock",
-        KeyVerb::Unlock(..) => "unlock",
-        KeyVerb::Delete => "delete",
-        KeyVerb::DeleteCas(_) => "delete-cas",
-        KeyVerb::DeleteTree => "delete-tree",
-        KeyVerb::Get => "get",
-        KeyVerb::GetOrEmpty => "get-or-empty",
-        KeyVerb::GetTree => "get-tree",
-        KeyVerb::CheckIndex(_) => "check-index",
-        KeyVerb::CheckSession(_) => "check-session",
-        KeyVerb::CheckNotExists => "check-not-exists",
-    }
-}
-
-fn catalog_verb(verb: CatalogVerb) -> &'static str {
-    match verb {
-        CatalogVerb::Set => "set",
-        CatalogVerb::Cas(_) => "cas",
-        CatalogVerb::Get => "get",
-        CatalogVerb::Delete => "delete",
-        CatalogVerb::DeleteCas(_) => "delete-cas",
-    }
 }
 
 #[cfg(test)]

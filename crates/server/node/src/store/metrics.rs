@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_base::metrics::{Counter, Gauge, MetricName, Registry, Sample};
-use quorate_state::{KeyVerb, Operation, RestoreStep};
+use quorate_state::{Operation, RestoreStep};
 
 /// The node's metrics.
 pub(crate) struct Metrics {
@@ -114,7 +114,7 @@ impl Metrics {
     pub(crate) fn kind_of(&self, operation: &Operation) -> Option<&Sample> {
         let kinds = &self.kinds;
         Some(match operation {
-            Operation::Key(operation) => return kinds.key.get(verb_word(&operation.verb)),
+            Operation::Key(operation) => return kinds.key.get(operation.verb.word()),
             Operation::Txn(_) => &kinds.txn,
             Operation::SessionCreate(_) => &kinds.session_create,
             Operation::SessionDestroy(_) => &kinds.session_destroy,
@@ -162,24 +162,5 @@ impl Kinds {
             query_delete: by_operation("consul.fsm.prepared-query", "delete"),
             acl: registry.sample("consul.fsm.acl"),
         }
-    }
-}
-
-/// Consul's word for what is done to a key; empty for verbs that only read.
-fn verb_word(verb: &KeyVerb) -> &'static str {
-    match verb {
-        KeyVerb::Set(_) => "set",
-        KeyVerb::Cas(..) => "cas",
-        KeyVerb::Lock(..) => "lock",
-        KeyVerb::Unlock(..) => "unlock",
-        KeyVerb::Delete => "delete",
-        KeyVerb::DeleteCas(_) => "delete-cas",
-        KeyVerb::DeleteTree => "delete-tree",
-        KeyVerb::Get
-        | KeyVerb::GetOrEmpty
-        | KeyVerb::GetTree
-        | KeyVerb::CheckIndex(_)
-        | KeyVerb::CheckSession(_)
-        | KeyVerb::CheckNotExists => "",
     }
 }
