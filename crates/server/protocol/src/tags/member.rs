@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use quorate_gossip::Previewed;
-use quorate_gossip::wire::serf::Status;
+pub use quorate_gossip::wire::serf::Status as Presence;
 use quorate_state::Format;
 use uuid::Uuid;
 
@@ -14,19 +14,6 @@ use super::names::{
 };
 use super::standing::Standing;
 use super::{builds, raft_exclusion};
-
-/// The liveness of a pool member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Presence {
-    /// It is alive.
-    Alive,
-    /// It has announced that it is leaving.
-    Leaving,
-    /// It has left.
-    Left,
-    /// It does not answer.
-    Failed,
-}
 
 /// A member of the gossip pool.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,7 +47,7 @@ impl From<&quorate_gossip::pool::Member> for Member {
         Self {
             name: member.name().to_string(),
             address: member.address(),
-            presence: member.status.into(),
+            presence: member.status,
             tags,
             versions: member.versions(),
         }
@@ -71,17 +58,6 @@ impl From<&quorate_gossip::pool::Member> for Member {
 impl From<Previewed> for Member {
     fn from(Previewed { name, address, tags }: Previewed) -> Self {
         Self { name: name.to_string(), address, presence: Presence::Alive, tags, versions: [0; 6] }
-    }
-}
-
-impl From<Status> for Presence {
-    fn from(status: Status) -> Self {
-        match status {
-            Status::Alive => Self::Alive,
-            Status::Leaving => Self::Leaving,
-            Status::Left => Self::Left,
-            Status::Failed => Self::Failed,
-        }
     }
 }
 

@@ -182,11 +182,7 @@ impl WanMember {
     async fn save(&self, federation: Option<Uuid>, saved: &mut Saved) {
         let Some(directory) = self.directory.clone() else { return };
         // A server that leaves doesn't come back by itself.
-        let stays = self
-            .wan
-            .gossip()
-            .member(self.wan.gossip().name())
-            .is_some_and(|own| Presence::from(own.status) == Presence::Alive);
+        let stays = self.wan.gossip().member(self.wan.gossip().name()).is_some_and(|own| own.status == Presence::Alive);
         let others = self.wan.remote_members().filter(|_| stays);
         let now = Saved::new(federation, others);
         let disk = self.host.disk.clone();
