@@ -246,7 +246,7 @@ impl<A: Application> Consensus<A> {
     pub async fn shutdown(&self) {
         let server = &self.0;
         let was_stopped = server.stop.send_replace(true);
-        if let Err(ended) = server.raft.shutdown().await {
+        if let Err(ended) = server.raft.try_shutdown().await {
             tracing::warn!("consensus had already stopped: {ended}");
         }
         let (sender, closed) = oneshot::channel();

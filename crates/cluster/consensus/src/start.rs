@@ -198,7 +198,7 @@ async fn start_raft(
     }
     let started = openraft::Raft::new(RaftId(config.id), Arc::new(raft_config), network, storage, state_machine);
     let raft = started.await.map_err(|fatal| StartError::Raft(fatal.to_string()))?;
-    if failed && let Err(ended) = raft.shutdown().await {
+    if failed && let Err(ended) = raft.try_shutdown().await {
         tracing::warn!("consensus had already stopped: {ended}");
     }
     Ok(raft)
