@@ -47,6 +47,12 @@ CORE = [
     "appliers-stopped", "semi-sync-takeovers", "pool-without-proxy", "old-primary-restored", "primary-cut-off",
     "rebuild-by-command", "death-after-reconnect",
 ]  # fmt: skip
+# MariaDB starts sooner, so it also gets the basic faults.
+CORE += [
+    "kill", "freeze", "full-disk", "kill-with-leader", "leader-dies-in-hook", "graceful-takeovers", "old-primary-returns",
+    "semi-sync", "chain-loses-middle", "quorate-cut-off", "both-crash-and-replica-returns-first", "gap-in-second-domain",
+    "planned-changes", "votes-and-acknowledgements",
+] * IS_MARIADB  # fmt: skip
 
 
 def play(name: str, directory: pathlib.Path, template: pathlib.Path) -> tuple[bool, str, dict[str, float]]:
