@@ -100,20 +100,28 @@ pub fn service(service: &Service) -> Result<(), String> {
     if service.kind != "connect-proxy" {
         return Ok(());
     }
+    let has_endpoint = service.port != 0 || !service.socket_path.is_empty();
+    no_errors(&proxy_errors(has_endpoint, &service.proxy_destination().unwrap_or_default()))
+}
+
+/// What a proxy lacks. It needs a port or a socket as its endpoint, and one service as its destination.
+pub fn proxy_errors(has_endpoint: bool, destination: &str) -> Vec<String> {
     let mut errors = Vec::new();
-    if service.port == 0 && service.socket_path.is_empty() {
+    if !has_endpoint {
         errors.push("Port or SocketPath must be set for a connect-proxy");
     }
-    let destination = service.proxy_destination().unwrap_or_default();
     match destination.trim() {
         "" => errors.push("Proxy.DestinationServiceName must be non-empty for Connect proxy services"),
         "*" => errors.push("Proxy.DestinationServiceName must not be a wildcard for Connect proxy services"),
         _ => {}
     }
-    if errors.is_empty() {
-        return Ok(());
-    }
+    errors.into_iter().map(str::to_owned).collect()
+}
+
+/// Refuses with a list of the errors, if there are any.
+pub fn no_errors(errors: &[String]) -> Result<(), String> {
     let count = match errors.len() {
+        0 => return Ok(()),
         1 => "1 error".to_owned(),
         more => format!("{more} errors"),
     };

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use quorate_api as api;
 use quorate_api::proxy::{ConnectProxy, Expose, Upstream};
+use quorate_protocol::validate;
 
 use super::wrong;
 use crate::error::DefinitionError;
@@ -22,13 +23,9 @@ pub(super) fn complete(
     if let Some(sidecar) = sidecar {
         add_of_sidecar(&body.kind, sidecar, &mut errors);
     }
-    if errors.is_empty() {
-        body.proxy = api::Kept::new(&proxy)?;
-        return Ok(());
-    }
-    let count = if errors.len() == 1 { "1 error".to_owned() } else { format!("{} errors", errors.len()) };
-    let list: String = errors.iter().map(|error| format!("\n\t* {error}")).collect();
-    Err(wrong(format!("Validation failed: {count} occurred:{list}\n\n")))
+    validate::no_errors(&errors).map_err(|list| wrong(format!("Validation failed: {list}")))?;
+    body.proxy = api::Kept::new(&proxy)?;
+    Ok(())
 }
 
 fn errors(body: &api::ServiceDefinition, proxy: &ConnectProxy, is_native: bool) -> Vec<String> {
@@ -36,17 +33,7 @@ fn errors(body: &api::ServiceDefinition, proxy: &ConnectProxy, is_native: bool) 
     let mut errors = Vec::new();
     match &*body.kind {
         "connect-proxy" => {
-            if !has_place {
-                errors.push("Port or SocketPath must be set for a connect-proxy".to_owned());
-            }
-            match proxy.destination_service_name.trim() {
-                "" => {
-                    errors.push("Proxy.DestinationServiceName must be non-empty for Connect proxy services".to_owned());
-                }
-                "*" => errors
-                    .push("Proxy.DestinationServiceName must not be a wildcard for Connect proxy services".to_owned()),
-                _ => {}
-            }
+            errors.extend(validate::proxy_errors(has_place, &proxy.destination_service_name));
             if is_native {
                 errors.push("A Proxy cannot also be Connect Native, only typical services".to_owned());
             }
