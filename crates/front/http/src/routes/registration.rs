@@ -40,7 +40,7 @@ pub(super) fn registration(body: api::Registration) -> Result<state::Registratio
     Ok(state::Registration {
         skip_node_update: body.skip_node_update,
         service,
-        checks: checks.map(check_with_kind).collect(),
+        checks: checks.map(|body| check(body).with_kind()).collect(),
         node,
     })
 }
@@ -74,15 +74,6 @@ pub(super) fn check(body: api::HealthCheck<'static>) -> state::Check {
         definition: parts::of(body.definition),
         stamp: Stamp { created: 0, modified: body.modify_index },
     }
-}
-
-/// Converts a check, deriving its type from the definition if it has none.
-fn check_with_kind(body: api::HealthCheck<'static>) -> state::Check {
-    let mut check = check(body);
-    if check.kind.is_empty() {
-        check.kind = check.definition.get().map_or("", |definition| definition.kind).to_owned();
-    }
-    check
 }
 
 /// Converts the node of a transaction. Its stamp has the index that `cas` compares.

@@ -238,14 +238,20 @@ pub struct Check {
 }
 
 impl Check {
+    /// Derives its type from its definition, if it has none.
+    pub fn with_kind(mut self) -> Self {
+        if self.kind.is_empty() {
+            self.kind = self.definition.get().map_or("", |definition| definition.kind).to_owned();
+        }
+        self
+    }
+
     /// The name of the sessions that it follows, if it is of that type.
     pub(crate) fn session_name(&self) -> Option<String> {
         let definition = self.definition.get().filter(|_| self.kind == "session")?;
         Some(definition.session_name.clone()).filter(|name| !name.is_empty())
     }
-}
 
-impl Check {
     /// Whether it puts a node or an instance into maintenance from outside. The node's agent leaves such a check alone.
     pub fn is_operator_maintenance(&self) -> bool {
         self.id.strip_prefix("_operator_maintenance").is_some_and(|rest| rest.is_empty() || rest.starts_with(':'))

@@ -43,7 +43,7 @@ fn registration(arguments: &Value<'_>) -> Result<Registration, Refusal> {
     }
     let service = given(arguments, "Service").map(|it| service(&node.name, it)).transpose()?;
     service.iter().try_for_each(validate::service).map_err(Refusal::Other)?;
-    let checks = checks.iter().chain(given(arguments, "Check")).map(|it| check(it).map(with_kind));
+    let checks = checks.iter().chain(given(arguments, "Check")).map(|it| check(it).map(Check::with_kind));
     let skip_node_update = field(arguments, "SkipNodeUpdate").is_true();
     Ok(Registration { node, skip_node_update, service, checks: checks.collect::<Result<_, _>>()? })
 }
@@ -61,12 +61,4 @@ pub(super) fn check(entry: &Value<'_>) -> Result<Check, Refusal> {
         check.service_name.clear();
     }
     Ok(check)
-}
-
-/// Derives a check's type from its definition, if it has none.
-fn with_kind(mut check: Check) -> Check {
-    if check.kind.is_empty() {
-        check.kind = check.definition.get().map_or("", |it| it.kind).to_owned();
-    }
-    check
 }
