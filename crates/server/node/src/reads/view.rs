@@ -21,7 +21,7 @@ use crate::routing::next_try;
 use crate::server::freshness_within;
 
 /// The catalog at one moment, for one caller. On a server it is the whole state; on a client agent it is empty except
-/// for what [`about_service`](Self::about_service) and the methods after it return.
+/// for what [`edition_of_service`](Self::edition_of_service) and the methods after it return.
 #[derive(Clone)]
 pub struct View {
     state: Arc<State>,
@@ -71,22 +71,13 @@ impl View {
         &self.caller
     }
 
-    /// A state that has everything about a service. `None` if the subject must be added first.
-    pub fn about_service(&self, name: &str) -> Option<&State> {
-        self.about(|| Subject::service(name)).map(|(state, _)| state)
-    }
-
     /// The state that covers a service, and a number that changes whenever that state may differ but its indices don't.
+    /// `None` if the subject must be added first.
     pub fn edition_of_service(&self, name: &str) -> Option<(&State, u64)> {
         self.about(|| Subject::service(name))
     }
 
-    /// Like [`about_service`](Self::about_service), for its proxies and native instances.
-    pub fn about_mesh(&self, name: &str) -> Option<&State> {
-        self.edition_of_mesh(name).map(|(state, _)| state)
-    }
-
-    /// Like [`edition_of_service`](Self::edition_of_service), for the same instances.
+    /// Like [`edition_of_service`](Self::edition_of_service), for its proxies and native instances.
     pub fn edition_of_mesh(&self, name: &str) -> Option<(&State, u64)> {
         self.about(|| Subject::mesh(name))
     }

@@ -552,10 +552,10 @@ async fn dns_keeps_its_view_when_the_token_expires_during_an_outage() {
     SERVERS.into_iter().for_each(|server| world.kill(server));
     sleep(TTL).await;
     assert!(
-        node.reads().view_now(&caller, Consistency::STALE).unwrap().about_service("web").is_none(),
+        node.reads().view_now(&caller, Consistency::STALE).unwrap().edition_of_service("web").is_none(),
         "it has expired"
     );
-    assert!(look_up().await.unwrap().about_service("web").is_some());
+    assert!(look_up().await.unwrap().edition_of_service("web").is_some());
 }
 
 #[tokio::test(start_paused = true)]

@@ -37,7 +37,7 @@ fn view(world: &World, client: u8) -> View {
 
 /// How many instances of a service a client agent knows of; `None` if it has no view of the service.
 fn known(world: &World, client: u8, service: &str) -> Option<usize> {
-    Some(view(world, client).about_service(service)?.instances(service).count())
+    Some(view(world, client).edition_of_service(service)?.0.instances(service).count())
 }
 
 #[tokio::test(start_paused = true)]
@@ -47,7 +47,7 @@ async fn a_service_is_followed_once_it_was_asked_for() {
     assert_eq!(known(&world, 4, "web"), None);
     let subjects = vec![Subject::service("WEB"), Subject::node("one"), Subject::Address([10, 1, 0, 1].into())];
     let learnt = world.node(4).reads().complete(view(&world, 4), Consistency::STALE, subjects).await.unwrap();
-    assert_eq!(learnt.about_service("web").map(|state| state.instances("web").count()), Some(1));
+    assert_eq!(learnt.edition_of_service("web").map(|(state, _)| state.instances("web").count()), Some(1));
     assert!(learnt.about_node("One").is_some_and(|state| state.node("one").is_some()));
     assert_eq!(
         learnt.about_address([10, 1, 0, 1].into()).map(|state| state.nodes_at([10, 1, 0, 1].into()).count()),
@@ -72,7 +72,7 @@ async fn the_proxies_of_a_service_are_followed_apart_from_its_instances() {
     let world = World::start().await;
     world.propose(5, register("one", "web")).await;
     world.node(4).reads().complete(view(&world, 4), Consistency::STALE, vec![Subject::mesh("Web")]).await.unwrap();
-    let proxies = || Some(view(&world, 4).about_mesh("web")?.mesh_instances("web").count());
+    let proxies = || Some(view(&world, 4).edition_of_mesh("web")?.0.mesh_instances("web").count());
     assert_eq!(proxies(), Some(0));
     for (destination, count) in [("web", 1), ("db", 0)] {
         let Operation::Register(mut registration) = register("one", "sidecar") else { panic!("a registration") };
