@@ -1,5 +1,6 @@
 //! Sends requests and reads answers.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,7 +40,10 @@ const ANSWER_BYTES_MAX: usize = 1 << 30;
 const REDIRECTS_MAX: usize = 10;
 
 /// The body of a request.
-type Body = BoxBody<Bytes, std::io::Error>;
+pub(super) type Body = BoxBody<Bytes, std::io::Error>;
+
+/// Yields the final URL and its answer. Boxed, or each crate that awaits it would compile hyper's client again.
+pub(super) type Exchange<'a, B> = Pin<Box<dyn Future<Output = Result<(String, Response<B>), Error>> + Send + 'a>>;
 
 /// What a request carries.
 pub(super) enum Content {
@@ -58,7 +62,7 @@ impl Content {
         }
     }
 
-    fn into_body(self) -> Body {
+    pub(super) fn into_body(self) -> Body {
         match self {
             Self::Whole(bytes) => Full::new(bytes).map_err(|never| match never {}).boxed(),
             Self::Stream(body) => body,
@@ -248,25 +252,29 @@ impl Client {
     }
 
     /// [Sends](Self::send) a request, and reads the whole answer.
-    pub(super) async fn exchange(
+    pub(super) fn exchange(
         &self,
         method: Method,
         target: Target,
         body: Option<(&'static str, Content)>,
         wait: Duration,
-    ) -> Result<(String, Response<Bytes>), Error> {
-        let (url, response) = self.send(method, target, body, wait).await?;
-        let response = read_all(&url, response, ANSWER_BYTES_MAX).await?;
-        Ok((url, response))
+    ) -> Exchange<'_, Bytes> {
+        Box::pin(async move {
+            let (url, response) = self.send(method, target, body, wait).await?;
+            let response = read_all(&url, response, ANSWER_BYTES_MAX).await?;
+            Ok((url, response))
+        })
     }
 
     /// Asks for an answer whose body the caller reads in [chunks](next_chunk).
-    pub(super) async fn open_stream(&self, target: Target) -> Result<(String, Response<Incoming>), Error> {
-        let (url, response) = self.send(Method::GET, target, None, Duration::ZERO).await?;
-        match response.status() {
-            StatusCode::OK => Ok((url, response)),
-            status => Err(refused(status, read_all(&url, response, ANSWER_BYTES_MAX).await?.body())),
-        }
+    pub(super) fn open_stream(&self, target: Target) -> Exchange<'_, Incoming> {
+        Box::pin(async move {
+            let (url, response) = self.send(Method::GET, target, None, Duration::ZERO).await?;
+            match response.status() {
+                StatusCode::OK => Ok((url, response)),
+                status => Err(refused(status, read_all(&url, response, ANSWER_BYTES_MAX).await?.body())),
+            }
+        })
     }
 
     /// Reads a JSON value; `None` for 404.

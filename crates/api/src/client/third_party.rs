@@ -3,7 +3,6 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use http_body_util::Full;
 use hyper::{Request, Response};
 use hyper_util::client::legacy;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -11,7 +10,7 @@ use hyper_util::rt::TokioExecutor;
 use quorate_base::Host;
 
 use super::Error;
-use super::connection::read_all;
+use super::connection::{Content, read_all};
 use super::connector::Connector;
 use super::tls::{Tls, TlsError, TlsSettings};
 
@@ -46,12 +45,7 @@ impl Authorities {
             Some("https") => Some(self.tls().await.ok_or_else(|| refused("TLS can't be set up"))?),
             _ => return Err(refused("the URL must start with http:// or https://")),
         };
-        let mut http = HttpConnector::new();
-        http.set_nodelay(true);
-        http.enforce_http(false);
-        let connector = Connector { http, tls, socket: None };
-        let client = legacy::Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build(connector);
-        let answer = client.request(request.map(Full::new)).await;
+        let answer = send(tls, request).await;
         let response = answer.map_err(|error| Error::Transport { url: url.clone(), source: error.into() })?;
         read_all(&url, response, bytes_max).await
     }
@@ -65,4 +59,14 @@ impl Authorities {
         let read = || MACHINE.get_or_init(|| Tls::new(&TlsSettings::default()).ok().map(Arc::new)).clone();
         Host::real().offload(read).await?
     }
+}
+
+/// Not `async`, and with the same body type as the API's client, so that hyper's client is compiled only once.
+fn send(tls: Option<Arc<Tls>>, request: Request<Bytes>) -> legacy::ResponseFuture {
+    let mut http = HttpConnector::new();
+    http.set_nodelay(true);
+    http.enforce_http(false);
+    let connector = Connector { http, tls, socket: None };
+    let client = legacy::Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build(connector);
+    client.request(request.map(|bytes| Content::Whole(bytes).into_body()))
 }

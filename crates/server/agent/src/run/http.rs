@@ -9,6 +9,7 @@ mod hop;
 use std::borrow::Cow;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use hyper::header::{CONTENT_ENCODING, HeaderValue, LOCATION};
 use hyper::{Method, Response, StatusCode};
 use quorate_base::network::Stream;
@@ -59,9 +60,18 @@ pub struct Sender(TlsConfigs);
 
 impl Sender {
     /// Sends a request. Returns the status and the end of the body, or an error in Go's words if there is no answer.
-    pub async fn send(&self, request: &Http, timeout: Duration, bytes_max: usize) -> Result<(u16, Tail), String> {
-        let (answer, tail) = follow(&self.0, request, timeout, bytes_max).await?;
-        Ok((answer.status().as_u16(), tail))
+    ///
+    /// Boxed, so that the caller's crate doesn't compile the HTTP client again.
+    pub fn send<'a>(
+        &'a self,
+        request: &'a Http,
+        timeout: Duration,
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<(u16, Tail), String>> {
+        Box::pin(async move {
+            let (answer, tail) = follow(&self.0, request, timeout, bytes_max).await?;
+            Ok((answer.status().as_u16(), tail))
+        })
     }
 }
 
