@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use futures_util::FutureExt as _;
 use quorate_base::{Account, Host};
 use quorate_consensus::BoxFuture;
 use quorate_protocol::{Busy, Refusal};
@@ -14,6 +15,8 @@ const AT_ONCE: usize = 4;
 /// How many requests may wait for a permit. If each takes a second, the last one waits for minutes, and by then its
 /// client has given up.
 const WAITING_MAX: usize = 1_024;
+
+type Erased = Box<dyn std::any::Any + Send>;
 
 /// Runs expensive work on other threads, so that it delays no heartbeat.
 pub struct Workers {
@@ -40,18 +43,16 @@ impl Workers {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> BoxFuture<'_, Result<T, Refusal>> {
-        Box::pin(async move {
-            let permit = self.admit().await?;
-            self.host.offload(permit.during(work)).await.ok_or_else(Refusal::stopping)
-        })
+        let running = self.run_erased(Box::new(|| Box::new(work())));
+        Box::pin(async move { running.await.map(|result| *result.downcast::<T>().expect("the work returns a T")) })
     }
 
-    /// Boxed, so that it is not compiled again for each kind of work.
-    fn admit(&self) -> BoxFuture<'_, Result<Permit, Refusal>> {
-        Box::pin(async {
+    /// Has no type parameters, so that it is not compiled again for each kind of work.
+    fn run_erased(&self, work: Box<dyn FnOnce() -> Erased + Send>) -> BoxFuture<'_, Result<Erased, Refusal>> {
+        Box::pin(async move {
             let permit = self.permits.take().await?;
             self.account.check_room()?;
-            Ok(permit)
+            self.host.offload(permit.during(work)).boxed().await.ok_or_else(Refusal::stopping)
         })
     }
 
