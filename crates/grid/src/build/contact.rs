@@ -225,7 +225,12 @@ impl<'b, T: Value> Contact<'b, T> {
         state: Option<Uses<'b>>,
         code: Blueprint,
     ) {
-        let Some(to) = targets.into_iter().map(|target| target.position_in(self.builder)).collect() else { return };
+        // A loop, because `collect` would compile a dozen adapters for each pair of types.
+        let mut to = Vec::new();
+        for target in targets {
+            let Some(position) = target.position_in(self.builder) else { return };
+            to.push(position);
+        }
         self.builder.add_link(label, kind, self.position, to, state, code);
     }
 
