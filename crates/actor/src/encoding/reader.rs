@@ -159,12 +159,23 @@ impl<'a> Reader<'a> {
 
     #[inline]
     fn map<V: Visitor<'a>>(&mut self, start: &'a [u8], length: usize, visitor: V) -> Result<V::Value> {
-        self.note(|watch, _| watch.begin_map(type_name::<V::Value>(), start));
-        let mut items = self.begin(length)?;
+        let mut items = self.begin_map(type_name::<V::Value>(), start, length)?;
         let value = visitor.visit_map(&mut items)?;
         items.finish()?;
-        self.note(|watch, _| watch.end_map());
+        self.end_map();
         Ok(value)
+    }
+
+    /// Not part of [`map`](Self::map), where each closure would be compiled again for each visitor.
+    #[inline]
+    fn begin_map(&mut self, type_name: &'static str, start: &'a [u8], length: usize) -> Result<Items<'_, 'a>> {
+        self.note(|watch, _| watch.begin_map(type_name, start));
+        self.begin(length)
+    }
+
+    #[inline]
+    fn end_map(&mut self) {
+        self.note(|watch, _| watch.end_map());
     }
 
     /// Takes the next token if it has bytes.
