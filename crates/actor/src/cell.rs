@@ -72,12 +72,10 @@ impl<M: Send + 'static> Cell<M> {
         }
         system.0.directory.insert(name, parent, |id, name| {
             let life = Mutex::new(Life { stage: Stage::Spawning, watchers: None });
-            let system = system.clone();
-            let parent = parent.cloned();
             Self {
                 inbox: Inbox::new(mailbox),
-                system,
-                parent,
+                system: system.clone(),
+                parent: parent.cloned(),
                 tracing,
                 has_keeper: AtomicBool::new(false),
                 marks_own: AtomicBool::new(false),

@@ -88,15 +88,12 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
     /// `produce` makes an actor's state: when it is activated, and again for each restart. `name` is the same on all
     /// members. It must not be empty, nor contain `/` or `%`.
     pub fn new(name: impl Into<String>, produce: impl Fn(&Activation) -> A + Send + Sync + 'static) -> Self {
-        let name = name.into();
-        let produce = Arc::new(produce);
-        let configure = Box::new(|props| props);
         Self {
-            name,
+            name: name.into(),
             placement: None,
             identities: None,
-            produce,
-            configure,
+            produce: Arc::new(produce),
+            configure: Box::new(|props| props),
             passivate_after: Some(PASSIVATE_AFTER_DEFAULT),
             hang_limit: HangLimit { timeout: HANG_TIMEOUT_DEFAULT, extensions: HANG_EXTENSIONS_DEFAULT },
         }

@@ -163,8 +163,7 @@ impl Inbound {
         let Requested { call, opening, deadline, message } = requested;
         let deadline = self.opened_at + deadline;
         let from = self.peer.clone();
-        let kind = opening.kind;
-        let request = Request { from, kind, deadline, body: message.bytes, _charge: message.charge };
+        let request = Request { from, kind: opening.kind, deadline, body: message.bytes, _charge: message.charge };
         let timing = self.local.metrics.requests.begin(opening.is_urgent);
         let answer = async {
             match progress {

@@ -25,14 +25,12 @@ pub struct Settings {
 
 impl Default for Settings {
     fn default() -> Self {
-        let key_prefix = "mysql/master".to_owned();
-        let service = "db".to_owned();
         Self {
             policy: Policy::default(),
             seeds: Vec::new(),
             hooks: BTreeMap::new(),
-            key_prefix,
-            service,
+            key_prefix: "mysql/master".to_owned(),
+            service: "db".to_owned(),
             save_directory: None,
         }
     }

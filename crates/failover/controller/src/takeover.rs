@@ -47,8 +47,7 @@ impl Controller {
     ) -> Result<(Recovery, Plan), Refused> {
         let key = cluster.primary.clone();
         let candidate = successor.cloned();
-        let who = who.to_owned();
-        let request = Request { kind: Kind::Takeover, key, candidate, runs_hooks: true, who };
+        let request = Request { kind: Kind::Takeover, key, candidate, runs_hooks: true, who: who.to_owned() };
         let mut recovery = requested(&request, picture, self.policy())?;
         let has_hooks = |kind| !self.hooks(kind).is_empty();
         let (successor, steps) = recovery.clone().plan_takeover(picture, self.policy(), has_hooks).map_err(Refused)?;

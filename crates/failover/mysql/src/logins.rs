@@ -40,10 +40,9 @@ pub(crate) struct Logins {
 
 impl Logins {
     pub(crate) fn new(settings: &Settings, host: Host) -> Result<Arc<Self>, InvalidSettings> {
-        let account = settings.account.clone();
         let mode = settings.tls.mode;
         let tls = (mode != TlsMode::Off).then(|| tls::connector(&settings.tls)).transpose().map_err(InvalidSettings)?;
-        Ok(Arc::new(Self { account, mode, tls, host, abandoned: watch::Sender::default() }))
+        Ok(Arc::new(Self { account: settings.account.clone(), mode, tls, host, abandoned: watch::Sender::default() }))
     }
 
     /// Logs in at the first address that accepts a connection.

@@ -66,9 +66,7 @@ fn join(known: &mut Member, key: Key, value: Value) -> Result<(), Error> {
             known.value.line = value.line;
         }
         (before, now) => {
-            let before = before.name();
-            let now = now.name();
-            return Err(key.place.error(Problem::Conflict { key: key.name, before, now }));
+            return Err(key.place.error(Problem::Conflict { key: key.name, before: before.name(), now: now.name() }));
         }
     }
     Ok(())

@@ -142,23 +142,20 @@ pub(super) struct Queues {
 impl Queues {
     pub(super) fn new(system: &StaticSystem, window: usize) -> Self {
         let lanes = vec![Lane { queue: Queue::default(), taker: Taker::Reader, tap: None, knows_stall: false }];
-        let (sent, returned, running, epoch, unfinished, inlets, has_ended, failed, stall) = Default::default();
-        let scale = Scale::new(system);
-        let runs_to_fill = FIRST_RUNS_MAX;
         Self {
-            scale,
+            scale: Scale::new(system),
             window,
-            runs_to_fill,
-            sent,
-            returned,
-            running,
+            runs_to_fill: FIRST_RUNS_MAX,
+            sent: Queue::default(),
+            returned: Queue::default(),
+            running: VecDeque::new(),
             lanes,
-            epoch,
-            unfinished,
-            inlets,
-            has_ended,
-            failed,
-            stall,
+            epoch: 0,
+            unfinished: BTreeMap::new(),
+            inlets: 0,
+            has_ended: false,
+            failed: None,
+            stall: None,
         }
     }
 

@@ -90,14 +90,12 @@ impl<'b, T: Value> Contact<'b, Timed<T>> {
         windows: Windows,
         key: impl Fn(&T) -> K + Send + Sync + 'static,
     ) -> Windowed<'b, T, K> {
-        let name = name.to_owned();
-        let key = Box::new(key);
         Windowed {
             stream: self,
             evolution: Evolution::NONE,
-            name,
+            name: name.to_owned(),
             windows,
-            key,
+            key: Box::new(key),
             open_max: None,
             lateness: Duration::ZERO,
         }

@@ -134,8 +134,7 @@ impl Host {
             return Verdict::NotNow;
         }
         let name = offer.entry.0.clone();
-        let last_host = offer.last_host.clone();
-        let backlog = Backlog { name, packets, last_host, paused: offer.paused };
+        let backlog = Backlog { name, packets, last_host: offer.last_host.clone(), paused: offer.paused };
         match state.table.accept_backlog(offer, Instant::now()) {
             Ok(Acceptance::Activate(grant)) => self.resume(state, backlog, grant),
             Ok(Acceptance::Place) => drop(self.remote.system().spawn_task(self.clone().pass_on(backlog))),

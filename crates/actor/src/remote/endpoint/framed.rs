@@ -32,15 +32,13 @@ pub(super) struct Framed {
 
 impl Framed {
     pub(super) fn new(stream: Box<dyn Stream>, frame_bytes_max: usize) -> Self {
-        let decoder = Decoder::new(frame_bytes_max);
-        let encoder = Encoder::default();
         Self {
             stream,
-            decoder,
+            decoder: Decoder::new(frame_bytes_max),
             input: vec![0; BUFFER_BYTES_MIN],
             start: 0,
             end: 0,
-            encoder,
+            encoder: Encoder::default(),
             output: vec![],
             written: 0,
         }

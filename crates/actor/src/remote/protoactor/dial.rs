@@ -147,9 +147,8 @@ impl ProtoActor {
         let (mut writer, mut reader, _connection) = match opened.unwrap_or_else(|elapsed| Err(elapsed.into())) {
             Ok(opened) => opened,
             Err(error) => {
-                let node = link.node.clone();
                 let reason = error.to_string();
-                self.remote.report(PeerEvent::Unreachable { node, kind: error.kind(), reason });
+                self.remote.report(PeerEvent::Unreachable { node: link.node.clone(), kind: error.kind(), reason });
                 sleep(REDIAL_PAUSE).await;
                 return Err(Status::unavailable(error));
             }

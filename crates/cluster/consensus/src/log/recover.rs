@@ -102,10 +102,9 @@ fn converted(disk: &dyn Disk, config: &LogConfig, replay: Replay) -> Result<Repl
     drop(replay);
     for segment in old {
         let file = segment.path.display().to_string();
-        let bytes = segment.capacity;
         match convert(disk, &config.directory, &segment) {
             Ok(()) => tracing::info!(file, "converted a log file of an earlier release"),
-            Err(source) => return Err(StartError::Convert { file, bytes, source }),
+            Err(source) => return Err(StartError::Convert { file, bytes: segment.capacity, source }),
         }
     }
     let at_directory = |source| StartError::Io { path: config.directory.display().to_string(), source };

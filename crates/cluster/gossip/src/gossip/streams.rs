@@ -93,8 +93,7 @@ impl Shared {
     async fn serve(&self, stream: &mut dyn Stream, from: SocketAddr) -> Result<(), RequestError> {
         let mut charge = self.capacity.account.open(Some(from.ip()));
         let keyring = self.keys.current();
-        let options = &self.options;
-        let request = match stream::receive(stream, Turn::Request, &keyring, options, &mut charge).await {
+        let request = match stream::receive(stream, Turn::Request, &keyring, &self.options, &mut charge).await {
             Ok(sealed) => self.open(sealed).await,
             Err(error) => Err(error.into()),
         };
@@ -159,8 +158,7 @@ impl Shared {
             // This member made the request, so the peer is not charged.
             let mut charge = self.capacity.account.open(None);
             let keyring = self.keys.current();
-            let options = &self.options;
-            let sealed = stream::receive(&mut *stream, Turn::Answer, &keyring, options, &mut charge).await?;
+            let sealed = stream::receive(&mut *stream, Turn::Answer, &keyring, &self.options, &mut charge).await?;
             self.open(sealed).await
         };
         timeout(TIMEOUT, answer).await.map_err(|_| RequestError::Timeout)?

@@ -97,10 +97,7 @@ impl Pool {
     }
 
     fn respond(&mut self, asked: &Asked, is_ack: bool, payload: Bytes) -> Result<(), TooLong> {
-        let time = asked.time;
-        let id = asked.id;
-        let from = self.name.clone();
-        let response = Response { time, id, from, is_ack, payload };
+        let response = Response { time: asked.time, id: asked.id, from: self.name.clone(), is_ack, payload };
         if asked.address == self.address {
             self.hear_response(response);
             return Ok(());

@@ -30,8 +30,7 @@ impl Swim {
     fn claim_about(&self, node: &str) -> Option<Message> {
         let entry = self.table.get(self.table.find(node)?);
         let node = entry.profile.node.clone();
-        let from = self.me.node.clone();
-        let claim = Claim { incarnation: entry.incarnation, node, from };
+        let claim = Claim { incarnation: entry.incarnation, node, from: self.me.node.clone() };
         match entry.condition {
             Condition::Alive => None,
             Condition::Suspect => Some(Message::Suspect(claim)),

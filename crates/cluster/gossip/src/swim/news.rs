@@ -127,8 +127,7 @@ impl Swim {
         if !entry.is_present() && gone > moment(self.config.gossip_to_the_dead_time) {
             let to = entry.profile.address;
             let node = entry.profile.node.clone();
-            let from = self.me.node.clone();
-            let claim = Claim { incarnation: entry.incarnation, node, from };
+            let claim = Claim { incarnation: entry.incarnation, node, from: self.me.node.clone() };
             self.send(to, vec![Message::Dead(claim)]);
         }
     }

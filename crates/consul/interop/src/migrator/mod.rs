@@ -67,20 +67,17 @@ impl Migrations for Context {
                     "these servers have keys of their own, which a migration would replace; use empty ones".to_owned(),
                 ));
             }
-            let separate = Vec::new();
-            Ok(
-                Box::new(Migrator {
-                    node,
-                    gossip,
-                    connections,
-                    consul,
-                    reports,
-                    stand_in,
-                    join_check,
-                    caller,
-                    separate,
-                }) as _,
-            )
+            Ok(Box::new(Migrator {
+                node,
+                gossip,
+                connections,
+                consul,
+                reports,
+                stand_in,
+                join_check,
+                caller,
+                separate: Vec::new(),
+            }) as _)
         })
     }
 }

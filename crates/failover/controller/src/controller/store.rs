@@ -34,8 +34,6 @@ impl Controller {
         let clock = (Instant::now(), context.host.wall.now_ms().max(state.clock_ms()));
         let stored = Arc::new(Mutex::new(Some(state.documents_changed())));
         let memory = Memory { registry: Arc::new(read(&state)?), ..Memory::default() }.into();
-        let news = Notify::new();
-        let key_changes = watch::Sender::new(());
         Ok(Self(Arc::new(Inner {
             context,
             term,
@@ -43,8 +41,8 @@ impl Controller {
             clock,
             stored,
             memory,
-            news,
-            key_changes,
+            news: Notify::new(),
+            key_changes: watch::Sender::new(()),
             moves: Moves::new(term),
         })))
     }

@@ -131,10 +131,8 @@ impl<'a> Subject<'a> {
         });
         let warnings =
             instance.map_or_else(Vec::new, |instance| warnings::of(self.key, instance, self.picture, self.policy));
-        let role = self.role;
-        let counts = self.counts;
         let remedy = code.and_then(|code| self.remedy(code));
-        Finding { key: self.key.clone(), cluster, role, code, remedy, warnings, counts }
+        Finding { key: self.key.clone(), cluster, role: self.role, code, remedy, warnings, counts: self.counts }
     }
 
     fn remedy(&self, code: Code) -> Option<Remedy> {

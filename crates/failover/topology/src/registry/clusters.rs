@@ -240,10 +240,9 @@ impl Registry {
         let name = format!("{}:{}", primary.host(), primary.port());
         // The cluster that it once led may still be called after it.
         let alias = if self.check_alias(id, &name).is_ok() { name } else { format!("cluster-{id}") };
-        let primary = primary.clone();
         let cluster = Cluster {
             id,
-            primary,
+            primary: primary.clone(),
             is_confirmed: false,
             is_left_read_only: false,
             alias,

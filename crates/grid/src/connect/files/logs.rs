@@ -66,8 +66,6 @@ impl Logs {
         let is_first_start = position.is_none();
         let stored = position.unwrap_or_default();
         let scope = Arc::new(scope);
-        let partitions = stored.partitions;
-        let watch = Watch::default();
         let is_same_glob = stored.pattern.as_deref() == scope.pattern.as_ref().map(|it| it.as_str());
         // The clock of files lags by up to a tick.
         let discovered = stored.discovered.unwrap_or_else(|| clock::now() - TICK);
@@ -76,8 +74,8 @@ impl Logs {
             scope,
             growth,
             skips_lost,
-            partitions,
-            watch,
+            partitions: stored.partitions,
+            watch: Watch::default(),
             turn: 0,
             is_first_start,
             discovered,

@@ -47,13 +47,10 @@ impl<T> KafkaSink<T> {
     /// `id` is its transactional id, and the name of the consumer group that holds its checkpoint. Keep it across
     /// restarts, and use it for nothing else: a sink fences the earlier ones with its id.
     pub fn new(kafka: &Kafka, topic: &str, id: &str, record: impl Fn(T) -> Record + Send + 'static) -> Self {
-        let kafka = kafka.clone();
-        let topic = topic.to_owned();
-        let id = id.to_owned();
         Self {
-            kafka,
-            topic,
-            id,
+            kafka: kafka.clone(),
+            topic: topic.to_owned(),
+            id: id.to_owned(),
             record: Box::new(record),
             allows_repeats: false,
             on_rejected: None,

@@ -62,11 +62,9 @@ pub struct KafkaPosition {
 impl KafkaSource {
     /// Reads at least what the topic has when it is opened, and ends.
     pub fn new(kafka: &Kafka, topic: &str) -> Self {
-        let kafka = kafka.clone();
-        let topic = topic.to_owned();
         Self {
-            kafka,
-            topic,
+            kafka: kafka.clone(),
+            topic: topic.to_owned(),
             start: Offset::Beginning,
             follows: false,
             skips_lost: false,

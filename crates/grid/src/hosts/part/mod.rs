@@ -160,13 +160,11 @@ impl Part {
     }
 
     pub(super) fn reading(&self) -> Reading {
-        let counts = self.stage.machine.counts().to_vec();
-        let mean_tick_seconds = self.stage.mean_tick_seconds();
         Reading {
             subsystem: self.subsystem,
-            counts,
+            counts: self.stage.machine.counts().to_vec(),
             queue_len: self.stage.len() + self.upstream.items_len(),
-            mean_tick_seconds,
+            mean_tick_seconds: self.stage.mean_tick_seconds(),
             watermarks: self.stage.machine.watermarks(|it| self.layout.around(it) == self.subsystem).collect(),
             needed_build: self.needed_build(),
         }

@@ -31,10 +31,7 @@ async fn read<T: DeserializeOwned>(client: &Client, path: &str, query: &Query, f
 pub(super) async fn nodes(flags: CatalogNodesFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
     let client = flags.agent.client().await?;
-    let filter = flags.filter;
-    let node_meta = flags.node_meta;
-    let near = flags.near;
-    let query = Query { filter, node_meta, near, ..flags.agent.query() };
+    let query = Query { filter: flags.filter, node_meta: flags.node_meta, near: flags.near, ..flags.agent.query() };
     let failed = "Error listing nodes";
     let nodes: Vec<Node<'static>> = if flags.service.is_empty() {
         read(&client, "/v1/catalog/nodes", &query, failed).await?

@@ -193,11 +193,9 @@ impl Datacenters {
 
     /// The operation that makes a federation this datacenter's.
     fn adoption(&self, federation: impl Into<Arc<Federation>>) -> Operation {
-        let datacenter = self.local.datacenter.clone();
-        let incarnation = self.local.host.random.uuid();
         Operation::Federation(Box::new(FederationOperation::Adopt {
-            datacenter,
-            incarnation,
+            datacenter: self.local.datacenter.clone(),
+            incarnation: self.local.host.random.uuid(),
             federation: federation.into(),
         }))
     }

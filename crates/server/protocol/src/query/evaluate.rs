@@ -198,9 +198,7 @@ impl Evaluator {
     }
 
     fn answer(&self, evaluation: &mut Evaluation<'_>, site: Site<'_>) -> Result<Answer, TooCostly> {
-        let state = evaluation.state;
-        let datacenter = evaluation.datacenter;
-        let acl_filter = evaluation.acl_filter;
+        let Evaluation { state, datacenter, acl_filter, .. } = *evaluation;
         Ok(match &self.query {
             Query::Key(key) => Answer::Key(state.key(key.as_bytes()).filter(|_| acl_filter.key(key)).cloned()),
             Query::Keys(prefix) => {

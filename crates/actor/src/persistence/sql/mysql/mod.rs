@@ -72,11 +72,10 @@ impl MySql {
                 _ => {}
             }
         }
-        let prepared_max = self.options.prepared_max;
         Ok(Box::new(Connected {
             wire,
             prepared: HashMap::new(),
-            prepared_max,
+            prepared_max: self.options.prepared_max,
             semi_sync,
             filters: None,
             set_idle_timeout,
