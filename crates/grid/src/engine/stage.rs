@@ -136,7 +136,6 @@ impl Stage {
     pub(crate) fn new(machine: Machine, top: usize, detached: &[usize]) -> Self {
         let detached: Vec<_> = detached.iter().copied().filter(|system| *system != top).collect();
         let reach = Reach::new(machine.system().schema(), top, &detached);
-        let (runs, spare, calls, effort) = Default::default();
         Self {
             #[cfg(feature = "hosts")]
             waves: waves::Waves::new(&machine, &reach),
@@ -144,10 +143,10 @@ impl Stage {
             len: 0,
             top,
             reach,
-            runs,
-            spare,
-            calls,
-            effort,
+            runs: VecDeque::new(),
+            spare: Vec::new(),
+            calls: Calls::default(),
+            effort: Effort::default(),
             untrimmed: 0,
             advancing: None,
             #[cfg(feature = "hosts")]

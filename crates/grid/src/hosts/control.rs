@@ -73,17 +73,16 @@ impl Control {
         post.guidance.send_modify(|guidance| guidance.descriptor.clone_from(&descriptor));
         let me = Registration { node, name, build, callees, since, descriptor, wire: WIRE, ..Registration::default() };
         let published = Published::new(me.clone());
-        let (nodes, others, last_builds, starts, failed_moves) = Default::default();
         Self {
             post,
             membership,
             me,
             published,
-            nodes,
-            others,
-            last_builds,
-            starts,
-            failed_moves,
+            nodes: Vec::new(),
+            others: BTreeMap::new(),
+            last_builds: BTreeMap::new(),
+            starts: Vec::new(),
+            failed_moves: FailedMoves::default(),
             started: now,
             surveyed: now,
             raising: None,

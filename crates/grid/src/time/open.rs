@@ -56,14 +56,13 @@ pub(super) enum Admitted {
 
 impl<K: Ord + Clone + Serialize, A: Clone> OpenWindows<K, A> {
     pub(super) fn new() -> Self {
-        let (values, due, kept) = Default::default();
         Self {
             watermark: Time::MIN,
             cutoff: None,
             retracting: Retracting::NO,
-            values,
-            due,
-            kept,
+            values: BTreeMap::new(),
+            due: BTreeSet::new(),
+            kept: BTreeSet::new(),
             sliding: None,
             pane: None,
             timely: None,

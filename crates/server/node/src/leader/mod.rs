@@ -54,7 +54,6 @@ impl LeaderState {
     ) -> Self {
         let interrupted_restore = store.published().restore_under_way().map(|(id, _)| id);
         let registration = watch::Sender::new(Arc::new(registration));
-        let (servers_health, controller) = Default::default();
         Self {
             local,
             store,
@@ -63,8 +62,8 @@ impl LeaderState {
             autopilot,
             tombstone_ttl,
             interrupted_restore,
-            servers_health,
-            controller,
+            servers_health: Mutex::default(),
+            controller: Mutex::default(),
             gateway: OnceLock::new(),
         }
     }
