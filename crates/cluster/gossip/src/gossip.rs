@@ -49,7 +49,7 @@ pub use keys::KeyReport;
 pub use owner::{JoinProblem, Owner, Preview, Previewed};
 pub use queries::Responses;
 pub use saving::FILE as MEMBERS_FILE;
-pub use settings::{Limits, Settings, StartError};
+pub use settings::{Settings, StartError};
 
 /// After this long without a new answer, a key query is repeated. Five rounds of gossip have passed by then.
 const REPEAT_AFTER: Duration = Duration::from_secs(1);

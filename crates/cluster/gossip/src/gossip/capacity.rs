@@ -7,7 +7,12 @@ use quorate_base::clients::Clients;
 use quorate_base::metrics::Registry;
 use tokio::sync::Semaphore;
 
-use super::settings::Limits;
+/// How many streams from others may be open; beyond that, new ones are closed. Each lasts for some milliseconds, or at
+/// most 10 s.
+const STREAMS_MAX: usize = 512;
+
+/// How many streams may come from one address: at least as many as members on one machine that join together.
+const STREAMS_PER_ADDRESS_MAX: usize = 128;
 
 /// The maximum number of bytes received over incoming streams and not yet processed. One address may have a quarter.
 pub const HELD_BYTES_MAX: usize = 64 << 20;
@@ -27,10 +32,10 @@ pub(super) struct Capacity {
 }
 
 impl Capacity {
-    pub(super) fn new(limits: Limits) -> Self {
+    pub(super) fn new() -> Self {
         Self {
-            streams: Arc::new(Semaphore::new(limits.streams_max)),
-            clients: Arc::new(Clients::new(limits.streams_per_address_max)),
+            streams: Arc::new(Semaphore::new(STREAMS_MAX)),
+            clients: Arc::new(Clients::new(STREAMS_PER_ADDRESS_MAX)),
             account: Account::new(HELD_BYTES_MAX, &Registry::default()),
             large: Arc::new(Semaphore::new(LARGE_AT_A_TIME)),
         }

@@ -35,8 +35,6 @@ pub struct Settings {
     pub options: Options,
     /// How it watches the others, and how long it remembers them.
     pub config: Config,
-    /// Limits on the resources that other members may use over streams.
-    pub limits: Limits,
     /// Where its metrics go.
     pub metrics: Registry,
 }
@@ -55,26 +53,8 @@ impl Settings {
             keeps_keys: true,
             options: Options::default(),
             config: Config::default(),
-            limits: Limits::default(),
             metrics: Registry::default(),
         }
-    }
-}
-
-/// Limits on the resources that other members may use. What they send over streams takes at most
-/// [`HELD_BYTES_MAX`](crate::HELD_BYTES_MAX) in addition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
-    /// How many streams from others may be open. Each lasts for some milliseconds, or at most 10 s. 16 to 65,536;
-    /// beyond that, new ones are closed.
-    pub streams_max: usize,
-    /// How many of them may come from one address. At least as many as members on one machine that join together.
-    pub streams_per_address_max: usize,
-}
-
-impl Default for Limits {
-    fn default() -> Self {
-        Self { streams_max: 512, streams_per_address_max: 128 }
     }
 }
 

@@ -62,7 +62,7 @@ pub(super) fn start(host: &Host, settings: Settings, owner: Arc<dyn Owner>) -> R
         events: events.downgrade(),
         askers: Mutex::default(),
         answering: Arc::new(Semaphore::new(ANSWERING_MAX)),
-        capacity: Capacity::new(settings.limits),
+        capacity: Capacity::new(),
         warnings: LogThrottle::new(WARNING_INTERVAL),
     });
     totals::publish(&settings.metrics, Arc::downgrade(&shared));
