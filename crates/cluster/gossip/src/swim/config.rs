@@ -34,16 +34,11 @@ pub struct Config {
     /// typically 4. Lower: some members miss it. Higher: more packets.
     pub retransmit_mult: u32,
 
-    /// How many others are asked to reach a member that does not answer. 0 to 16; typically 3.
-    pub indirect_checks: u32,
     /// Without confirmations, a suspect has this many times as long. 1 to 100; typically 6.
     pub suspicion_max_timeout_mult: u32,
     /// How often a member exchanges full state with a random other one, in a pool of up to 64 members. In larger pools
     /// it is less often, so that the load stays the same. 1 s to 1 h; 30 s is typical.
     pub push_pull_interval: Duration,
-    /// Whether to skip the ping over a stream for members that do not answer datagrams. Then a network that loses
-    /// datagrams gives false suspicions.
-    pub disable_tcp_pings: bool,
     /// The maximum factor by which an unhealthy member slows its probes. 1 to 64; typically 8.
     pub awareness_max_multiplier: u32,
     /// How long the dead still hear the news, in case they are not dead. 0 s to 1 h; 30 s is typical.
@@ -66,10 +61,8 @@ impl Default for Config {
             probe_timeout: Duration::from_millis(500),
             suspicion_mult: 4,
             retransmit_mult: 4,
-            indirect_checks: 3,
             suspicion_max_timeout_mult: 6,
             push_pull_interval: Duration::from_secs(30),
-            disable_tcp_pings: false,
             awareness_max_multiplier: 8,
             gossip_to_the_dead_time: Duration::from_secs(30),
             dead_node_reclaim_time: Duration::from_secs(30),
@@ -112,7 +105,6 @@ impl Config {
         within("probe_timeout", self.probe_timeout, ms(10), self.probe_interval.saturating_sub(ms(1)))?;
         within("suspicion_mult", self.suspicion_mult, 3, 100)?;
         within("retransmit_mult", self.retransmit_mult, 1, 16)?;
-        within("indirect_checks", self.indirect_checks, 0, 16)?;
         within("suspicion_max_timeout_mult", self.suspicion_max_timeout_mult, 1, 100)?;
         within("push_pull_interval", self.push_pull_interval, second, hour)?;
         within("awareness_max_multiplier", self.awareness_max_multiplier, 1, 64)?;

@@ -20,6 +20,9 @@ use crate::wire::message::{Claim, Condition, IndirectPing, Message, Ping, Source
 /// others want a second opinion.
 const PROBES_MAX: usize = 64;
 
+/// How many others are asked to reach a member that does not answer, as in memberlist.
+const HELPERS: usize = 3;
+
 /// The stage of a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
@@ -173,17 +176,13 @@ impl Swim {
         self.effects.push_back(Effect::PingByStream { to, node, sequence, timeout });
     }
 
-    pub(super) fn may_ping_by_stream(&self, target: &Profile) -> bool {
-        !self.config.disable_tcp_pings && target.answers_streams()
-    }
-
     /// Advances the probes that were not answered in time.
     pub(super) fn continue_probes(&mut self) {
         let now = self.clock.now();
         while let Some(at) = self.probes.running.iter().position(|probe| probe.due <= now) {
             let probe = self.probes.running.swap_remove(at);
             match probe.stage {
-                Stage::Direct if self.may_ping_by_stream(&probe.target) => self.ask_by_stream(probe),
+                Stage::Direct if probe.target.answers_streams() => self.ask_by_stream(probe),
                 Stage::Direct | Stage::ByStream => self.ask_others(probe),
                 Stage::ThroughOthers | Stage::SecondOpinion => self.give_up(probe),
             }
@@ -199,9 +198,8 @@ impl Swim {
     }
 
     fn ask_others(&mut self, mut probe: Probe) {
-        let wanted = self.config.indirect_checks as usize;
         let node = probe.target.node.clone();
-        let helpers = self.pick(wanted, |entry| entry.condition == Condition::Alive && entry.profile.node != node);
+        let helpers = self.pick(HELPERS, |entry| entry.condition == Condition::Alive && entry.profile.node != node);
         for helper in helpers {
             let wants_nack = helper.sends_nacks();
             probe.silent_helpers += u32::from(wants_nack);

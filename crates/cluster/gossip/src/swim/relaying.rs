@@ -96,7 +96,7 @@ impl Swim {
         let Some(place) = self.table.find(node) else { return };
         let entry = self.table.get(place);
         // Datagrams alone get lost too often for an opinion that others count on.
-        let is_possible = entry.is_present() && self.may_ping_by_stream(&entry.profile);
+        let is_possible = entry.is_present() && entry.profile.answers_streams();
         if is_possible && self.suspicions.wants_confirmation(node) {
             self.probe(place, Stage::SecondOpinion);
         }
