@@ -157,7 +157,7 @@ impl Swim {
             described_at: now,
             presence: Presence::Here,
             clock: Clock::new(now),
-            health: Health::new(config.awareness_max_multiplier),
+            health: Health::default(),
             neighbours: Neighbours::of(&profile.node),
             probes: Probes::new(first_turn, &mut random),
             relays: Relays::default(),

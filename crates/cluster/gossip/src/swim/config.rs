@@ -39,8 +39,6 @@ pub struct Config {
     /// How often a member exchanges full state with a random other one, in a pool of up to 64 members. In larger pools
     /// it is less often, so that the load stays the same. 1 s to 1 h; 30 s is typical.
     pub push_pull_interval: Duration,
-    /// The maximum factor by which an unhealthy member slows its probes. 1 to 64; typically 8.
-    pub awareness_max_multiplier: u32,
     /// How long the dead still hear the news, in case they are not dead. 0 s to 1 h; 30 s is typical.
     pub gossip_to_the_dead_time: Duration,
     /// How long a member must have been dead before its name can be reclaimed from a different address. There is no
@@ -63,7 +61,6 @@ impl Default for Config {
             retransmit_mult: 4,
             suspicion_max_timeout_mult: 6,
             push_pull_interval: Duration::from_secs(30),
-            awareness_max_multiplier: 8,
             gossip_to_the_dead_time: Duration::from_secs(30),
             dead_node_reclaim_time: Duration::from_secs(30),
             udp_buffer_size: 1_400,
@@ -107,7 +104,6 @@ impl Config {
         within("retransmit_mult", self.retransmit_mult, 1, 16)?;
         within("suspicion_max_timeout_mult", self.suspicion_max_timeout_mult, 1, 100)?;
         within("push_pull_interval", self.push_pull_interval, second, hour)?;
-        within("awareness_max_multiplier", self.awareness_max_multiplier, 1, 64)?;
         within("gossip_to_the_dead_time", self.gossip_to_the_dead_time, Duration::ZERO, hour)?;
         within("dead_node_reclaim_time", self.dead_node_reclaim_time, Duration::ZERO, 24 * hour)?;
         within("udp_buffer_size", self.udp_buffer_size, 900, 65_507)

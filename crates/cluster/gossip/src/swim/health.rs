@@ -5,18 +5,16 @@
 
 use std::time::Duration;
 
+/// An unhealthy member slows its probes by a factor of at most eight, as in memberlist.
+const SCORE_MAX: u32 = 7;
+
 /// 0 is healthy.
+#[derive(Default)]
 pub(super) struct Health {
     score: u32,
-    /// One more than the worst score.
-    limit: u32,
 }
 
 impl Health {
-    pub(super) fn new(limit: u32) -> Self {
-        Self { score: 0, limit }
-    }
-
     pub(super) fn score(&self) -> u32 {
         self.score
     }
@@ -26,7 +24,7 @@ impl Health {
     }
 
     pub(super) fn worsen(&mut self, by: u32) {
-        self.score = self.score.saturating_add(by).min(self.limit - 1);
+        self.score = self.score.saturating_add(by).min(SCORE_MAX);
     }
 
     /// Scales a time-out by this member's health score.
@@ -42,7 +40,7 @@ mod tests {
     #[test]
     fn timeouts_grow_up_to_the_limit_and_recover() {
         let second = Duration::from_secs(1);
-        let mut health = Health::new(8);
+        let mut health = Health::default();
         assert_eq!(health.stretch(second), second);
         health.worsen(3);
         assert_eq!(health.stretch(second), 4 * second);
