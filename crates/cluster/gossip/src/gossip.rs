@@ -271,11 +271,6 @@ impl Gossip {
         Some(self.coordinate_of(one)?.distance_to(&self.coordinate_of(other)?))
     }
 
-    /// This member's health score: 0 is healthy. The higher it is, the more time this member gives the others.
-    pub fn health(&self) -> u32 {
-        locked(&self.shared.pool).swim().health()
-    }
-
     /// Diagnostic statistics for this member.
     pub fn statistics(&self) -> Statistics {
         let pool = locked(&self.shared.pool);
@@ -323,7 +318,7 @@ pub struct Statistics {
     pub times: [LamportTime; 3],
     /// How many broadcasts are queued: intents, events, queries.
     pub waiting: [usize; 3],
-    /// See [`Gossip::health`].
+    /// Its health score: 0 is healthy. The higher it is, the more time this member gives the others.
     pub health: u32,
     /// See [`Gossip::is_encrypted`].
     pub is_encrypted: bool,
