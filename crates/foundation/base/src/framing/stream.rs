@@ -140,8 +140,6 @@ pub struct StreamReader {
     consumed: usize,
     /// The offset of `fed` in the file.
     base: u64,
-    /// The offset of the part taken last.
-    part_offset: u64,
     /// The record taken last, as a range of `fed`.
     record: Range<usize>,
     phase: Phase,
@@ -160,7 +158,7 @@ impl StreamReader {
     /// A reader for a file of this kind.
     pub fn new(kind: StreamKind) -> Self {
         let framing = kind.framing();
-        Self { kind, fed: Vec::new(), consumed: 0, base: 0, part_offset: 0, record: 0..0, phase: Phase::Head, framing }
+        Self { kind, fed: Vec::new(), consumed: 0, base: 0, record: 0..0, phase: Phase::Head, framing }
     }
 
     /// Adds the next bytes of the file.
@@ -180,11 +178,6 @@ impl StreamReader {
     /// How many bytes of the file were fed so far.
     pub fn fed_bytes(&self) -> u64 {
         self.base + self.fed.len() as u64
-    }
-
-    /// The offset in the file of the part taken last.
-    pub fn part_offset(&self) -> u64 {
-        self.part_offset
     }
 
     /// Whether [`Self::next_part`] can return a part or an error without more bytes.
@@ -234,7 +227,6 @@ impl StreamReader {
 
     /// Moves past a part of this length. Its checksum becomes the context of the next one.
     fn pass(&mut self, bytes: usize, checksum: u32) {
-        self.part_offset = self.base + self.consumed as u64;
         self.consumed += bytes;
         self.framing = self.framing.after(checksum);
     }
