@@ -7,7 +7,7 @@
 //! There is no I/O here, so callers may use `h2` or `hyper`. Compression is not supported.
 
 use http::{HeaderMap, HeaderValue};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 /// The `content-type` of requests and responses.
 pub const CONTENT_TYPE: &str = "application/grpc";
@@ -86,11 +86,11 @@ pub fn trailers(code: Code, reason: &str) -> HeaderMap {
     trailers
 }
 
-/// The code and the reason in headers or trailers, unless the code is OK or absent. The reason is not decoded.
-pub fn failure(headers: &HeaderMap) -> Option<(&str, &str)> {
+/// The code and the reason in headers or trailers, unless the code is OK or absent.
+pub fn failure(headers: &HeaderMap) -> Option<(&str, String)> {
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
     let code = text(STATUS).filter(|code| *code != "0")?;
-    Some((code, text(REASON).unwrap_or_default()))
+    Some((code, percent_decode_str(text(REASON).unwrap_or_default()).decode_utf8_lossy().into_owned()))
 }
 
 #[cfg(test)]
@@ -108,6 +108,8 @@ mod tests {
 
     #[test]
     fn reasons_are_percent_encoded() {
-        assert_eq!(failure(&trailers(Code::Aborted, "a-b 5%\né")), Some(("10", "a-b%205%25%0A%C3%A9")));
+        let trailers = trailers(Code::Aborted, "a-b 5%\né");
+        assert_eq!(trailers[REASON], "a-b%205%25%0A%C3%A9");
+        assert_eq!(failure(&trailers), Some(("10", "a-b 5%\né".to_owned())));
     }
 }
