@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_api as api;
 use quorate_filter::AGENT_MEMBERS;
-use quorate_protocol::{self as protocol, PoolMember, PoolStatistics, Presence, Refusal, calls};
+use quorate_protocol::{self as protocol, PoolMember, PoolStatistics, Refusal, calls};
 
 use super::filtering::{Filtering, own_answer};
 use crate::call::Call;
@@ -47,12 +47,7 @@ pub(super) fn view(member: &PoolMember) -> api::Member<'_> {
         addr: member.address.ip().to_string().into(),
         port: member.address.port(),
         tags: BTreeMap::from_iter(tags),
-        status: match member.presence {
-            Presence::Alive => 1,
-            Presence::Leaving => 2,
-            Presence::Left => 3,
-            Presence::Failed => 4,
-        },
+        status: member.presence as u8,
         protocol_min,
         protocol_max,
         protocol_cur,
