@@ -110,13 +110,7 @@ pub(crate) async fn shorten_log(raft: Raft, machine: Arc<Machine>, log: WeakLog,
 /// Waits until openraft knows about the snapshot up to `covered`. Before that it won't purge the entries.
 async fn await_snapshot_noted(raft: &Raft, covered: Option<u64>) {
     let mut data = raft.data_metrics();
-    let noted = async {
-        while data.borrow_watched().snapshot.as_ref().map(|id| id.index) < covered {
-            if data.changed().await.is_err() {
-                return;
-            }
-        }
-    };
+    let noted = data.wait_until(move |data| data.snapshot.as_ref().map(|id| id.index) >= covered);
     // If it takes longer, the next snapshot or the next retry on a full disk takes care of it.
     let _ = tokio::time::timeout(SNAPSHOT_NOTED, noted).await;
 }
