@@ -52,11 +52,14 @@ pub(crate) struct Forwarded {
     leader_wait: LeaderWait,
 }
 
-impl Forwarded {
-    pub(super) fn new(router: Arc<Router>, request: Request, server: Option<Target>, leader_wait: LeaderWait) -> Self {
-        Self { router, request, server, leader_wait }
+impl Router {
+    /// Prepares to send a request to `first`, or else to the route's target.
+    pub(crate) fn forward(self: &Arc<Self>, request: Request, first: Option<Target>, wait: LeaderWait) -> Forwarded {
+        Forwarded { router: self.clone(), request, server: first, leader_wait: wait }
     }
+}
 
+impl Forwarded {
     /// The reply of a server. If this node becomes the leader first, `here` answers instead.
     pub(crate) fn or_here(mut self, here: impl FnOnce(Request) -> Waiting + Send + 'static) -> Waiting {
         Box::pin(async move {

@@ -26,7 +26,7 @@ use quorate_protocol::{Body, Call, Freshness, ReadError, Refusal, Reply, Request
 use quorate_state::Format;
 use tokio::time::Instant;
 
-pub(crate) use self::forward::{Forwarded, decode, demand_newest};
+pub(crate) use self::forward::{decode, demand_newest};
 pub(crate) use self::marks::Marks;
 pub use self::peers::{Fault, Peers};
 pub(crate) use self::sharing::SharedQueries;
@@ -167,11 +167,6 @@ impl Router {
             Retry::At(leader) => Some(leader),
             Retry::Elsewhere | Retry::OutcomeUnknown | Retry::Never => None,
         }
-    }
-
-    /// Prepares to send a request to `first`, or else to the route's target.
-    pub(crate) fn forward(self: &Arc<Self>, request: Request, first: Option<Target>, wait: LeaderWait) -> Forwarded {
-        Forwarded::new(self.clone(), request, first, wait)
     }
 
     /// Sends a request of this node's own to the route's target, and reads the reply.
