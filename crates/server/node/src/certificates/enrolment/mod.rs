@@ -170,8 +170,7 @@ impl Enrolment {
     }
 
     fn request(&self, request: CaRequest, caller: &Caller) -> Request {
-        let datacenter = self.datacenter.as_str().into();
-        Request { datacenter, caller: caller.clone(), ..Request::local(Body::Ca(request)) }
+        Request::by(caller.clone(), Body::Ca(request)).to(&self.datacenter)
     }
 
     /// Presents a key and its certificate from now on. Returns when it is valid, and whether it has the permission
