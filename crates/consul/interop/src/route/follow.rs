@@ -41,7 +41,7 @@ async fn follow_leader(gossip: &Gossip, consul: &ConsulRoute) {
     let mut events = gossip.events();
     while let Some((_, event)) = events.next().await {
         if event.name == NEW_LEADER {
-            consul.leader_changed();
+            consul.elections.notify_waiters();
         }
     }
 }

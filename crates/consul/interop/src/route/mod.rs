@@ -47,6 +47,7 @@ pub(crate) struct ConsulRoute {
     servers: ArcSwap<Vec<(ConsulServer, Presence)>>,
     /// The servers that have failed, and when to forget that.
     avoided: Mutex<BTreeMap<NodeId, Instant>>,
+    /// Notified when the servers have a new leader.
     elections: Notify,
     sent: Counter,
     failed: Counter,
@@ -103,11 +104,6 @@ impl ConsulRoute {
         for (server, _) in before.iter().filter(|entry| !servers.contains(entry)) {
             self.transport.probe(server);
         }
-    }
-
-    /// Notes that the servers have a new leader.
-    fn leader_changed(&self) {
-        self.elections.notify_waiters();
     }
 
     /// Sends a request to one server. The reply may take `limit`, in addition to the wait of a blocking query.
