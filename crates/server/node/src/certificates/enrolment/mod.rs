@@ -173,8 +173,7 @@ impl Enrolment {
         Request::by(caller.clone(), Body::Ca(request)).to(&self.datacenter)
     }
 
-    /// Presents a key and its certificate from now on. Returns when it is valid, and whether it has the permission
-    /// names.
+    /// Presents a key and its certificate from now on. Returns when it is valid, and whether it has the right names.
     fn present(&self, own: &Secret) -> Result<(agents::Validity, bool), String> {
         let chain = quorate_tls::pem::certificates(own.exposed.as_bytes()).unwrap_or_default();
         let certificate = chain.first().ok_or("there is no certificate")?;
