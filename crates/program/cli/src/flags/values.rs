@@ -1,7 +1,7 @@
 //! Parses the values of flags as Go's `flag` package does, with its error messages.
 
 use quorate_base::duration::GoDuration;
-use quorate_base::strconv::parse_bool;
+use quorate_base::strconv::{ConversionError, parse_bool, parse_int, parse_uint};
 
 /// Go's message for a value that it can't parse.
 const PARSE_ERROR: &str = "parse error";
@@ -17,35 +17,19 @@ pub(crate) fn go_bool(text: &str) -> Result<bool, &'static str> {
 /// A number without a sign. The prefix sets the base (`0x`, `0o`, `0b`, and `0` alone for 8); `_` is allowed between digits and
 /// after the prefix.
 pub(crate) fn go_uint(text: &str) -> Result<u64, &'static str> {
-    let lower = text.to_ascii_lowercase();
-    let (base, digits) = match lower.as_bytes() {
-        [b'0', b'x', ..] => (16, &lower[2..]),
-        [b'0', b'o', ..] => (8, &lower[2..]),
-        [b'0', b'b', ..] => (2, &lower[2..]),
-        [b'0', _, ..] => (8, &lower[1..]),
-        _ => (10, lower.as_str()),
-    };
-    let digits = if base == 10 { digits } else { digits.strip_prefix('_').unwrap_or(digits) };
-    let mut number: u64 = 0;
-    for part in digits.split('_') {
-        if part.is_empty() {
-            return Err(PARSE_ERROR);
-        }
-        for digit in part.chars() {
-            let digit = digit.to_digit(base).ok_or(PARSE_ERROR)?;
-            let next = number.checked_mul(base.into()).and_then(|number| number.checked_add(digit.into()));
-            number = next.ok_or(OUT_OF_RANGE)?;
-        }
-    }
-    Ok(number)
+    parse_uint(text).map_err(message)
 }
 
 /// A number that may have a sign.
 pub(crate) fn go_int(text: &str) -> Result<i64, &'static str> {
-    if let Some(digits) = text.strip_prefix('-') {
-        return 0_i64.checked_sub_unsigned(go_uint(digits)?).ok_or(OUT_OF_RANGE);
+    parse_int(text).map_err(message)
+}
+
+fn message(error: ConversionError) -> &'static str {
+    match error {
+        ConversionError::Syntax => PARSE_ERROR,
+        ConversionError::Range => OUT_OF_RANGE,
     }
-    i64::try_from(go_uint(text.strip_prefix('+').unwrap_or(text))?).map_err(|_| OUT_OF_RANGE)
 }
 
 /// A port.
