@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use strum::{IntoStaticStr, VariantArray};
 
 use crate::{
     ChannelOptions, Events, Gtids, Instance, InstanceKey, Position, PromotionRule, RecordedVote, Resume, SemiSync,
@@ -223,7 +224,8 @@ pub enum Fate {
 }
 
 /// When hooks run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, IntoStaticStr, VariantArray)]
+#[strum(serialize_all = "snake_case")]
 pub enum HookKind {
     /// A failure is confirmed. A hook that fails prevents the recovery, like those of the next three kinds.
     Detection,
@@ -252,19 +254,7 @@ pub enum HookKind {
 impl HookKind {
     /// The name in the configuration and in logs.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Detection => "detection",
-            Self::PreTakeover => "pre_takeover",
-            Self::PreFailover => "pre_failover",
-            Self::Fence => "fence",
-            Self::PostPrimary => "post_primary",
-            Self::PostIntermediate => "post_intermediate",
-            Self::PostFailover => "post_failover",
-            Self::PostFailure => "post_failure",
-            Self::PostTakeover => "post_takeover",
-            Self::PostTakePrimary => "post_take_primary",
-            Self::Rebuild => "rebuild",
-        }
+        self.into()
     }
 }
 

@@ -20,7 +20,8 @@ use super::shape;
 const SIDECAR: &str = "/connect/sidecar_service";
 
 /// What is defined.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum DefinitionKind {
     /// A service.
     Service,
@@ -43,11 +44,7 @@ impl DefinitionKind {
 
     /// What a message calls it.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Service => "service",
-            Self::Check => "check",
-            Self::Watch => "watch",
-        }
+        self.into()
     }
 }
 

@@ -1,7 +1,10 @@
 //! What rules are about, and what they grant.
 
+use strum::VariantArray;
+
 /// What a rule is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr, VariantArray)]
+#[strum(serialize_all = "snake_case")]
 pub enum Resource {
     /// Tokens, policies, roles and auth methods; also snapshots, which contain them.
     Acl,
@@ -33,39 +36,11 @@ pub enum Resource {
 
 impl Resource {
     /// All resources.
-    pub const ALL: [Self; 13] = [
-        Self::Acl,
-        Self::Agent,
-        Self::Event,
-        Self::Intention,
-        Self::Key,
-        Self::Keyring,
-        Self::Mesh,
-        Self::Node,
-        Self::Operator,
-        Self::Peering,
-        Self::Query,
-        Self::Service,
-        Self::Session,
-    ];
+    pub const ALL: [Self; 13] = *Self::VARIANTS.as_array().unwrap();
 
     /// Its word in rules and messages.
     pub fn word(self) -> &'static str {
-        match self {
-            Self::Acl => "acl",
-            Self::Agent => "agent",
-            Self::Event => "event",
-            Self::Intention => "intention",
-            Self::Key => "key",
-            Self::Keyring => "keyring",
-            Self::Mesh => "mesh",
-            Self::Node => "node",
-            Self::Operator => "operator",
-            Self::Peering => "peering",
-            Self::Query => "query",
-            Self::Service => "service",
-            Self::Session => "session",
-        }
+        self.into()
     }
 
     /// The resource with this word.
@@ -80,7 +55,8 @@ impl Resource {
 }
 
 /// What a caller wants to do. Each includes those before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum Access {
     /// `read`
     Read,
@@ -93,11 +69,7 @@ pub enum Access {
 impl Access {
     /// Its word in rules and messages.
     pub fn word(self) -> &'static str {
-        match self {
-            Self::Read => "read",
-            Self::List => "list",
-            Self::Write => "write",
-        }
+        self.into()
     }
 }
 

@@ -99,7 +99,8 @@ impl CheckDefinition {
 }
 
 /// What a check does.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum Check {
     /// Waits for reports; critical if there is none for this long.
     Ttl(Duration),
@@ -114,6 +115,7 @@ pub enum Check {
     /// Calls a gRPC health service.
     Grpc(Grpc),
     /// Pings by HTTP/2.
+    #[strum(serialize = "h2ping")]
     H2Ping(Target),
     /// Runs a command in a container.
     Docker(Docker),
@@ -128,19 +130,7 @@ pub enum Check {
 impl Check {
     /// The value of `Type` in lists of checks.
     pub fn kind(&self) -> &'static str {
-        match self {
-            Self::Ttl(_) => "ttl",
-            Self::Script(_) => "script",
-            Self::Http(_) => "http",
-            Self::Tcp(_) => "tcp",
-            Self::Udp(_) => "udp",
-            Self::Grpc(_) => "grpc",
-            Self::H2Ping(_) => "h2ping",
-            Self::Docker(_) => "docker",
-            Self::Alias(_) => "alias",
-            Self::OsService(_) => "os_service",
-            Self::Maintenance => "maintenance",
-        }
+        self.into()
     }
 
     /// Whether it runs a command from its definition.

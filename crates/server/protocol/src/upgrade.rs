@@ -36,7 +36,8 @@ pub struct Upgrade {
 }
 
 /// How far an upgrade has come.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum UpgradeStage {
     /// No server reads a newer format than the active one.
     Complete,

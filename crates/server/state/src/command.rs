@@ -126,7 +126,8 @@ pub struct KeyOperation {
 }
 
 /// What to do with a key. The verbs that read or check are only for transactions.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum KeyVerb {
     /// Write unconditionally.
     Set(KeyValue),
@@ -159,21 +160,7 @@ pub enum KeyVerb {
 impl KeyVerb {
     /// Its word in Consul's API.
     pub fn word(&self) -> &'static str {
-        match self {
-            Self::Set(_) => "set",
-            Self::Cas(..) => "cas",
-            Self::Lock(..) => "lock",
-            Self::Unlock(..) => "unlock",
-            Self::Delete => "delete",
-            Self::DeleteCas(_) => "delete-cas",
-            Self::DeleteTree => "delete-tree",
-            Self::Get => "get",
-            Self::GetOrEmpty => "get-or-empty",
-            Self::GetTree => "get-tree",
-            Self::CheckIndex(_) => "check-index",
-            Self::CheckSession(_) => "check-session",
-            Self::CheckNotExists => "check-not-exists",
-        }
+        self.into()
     }
 
     /// Whether it can change anything.
@@ -230,7 +217,8 @@ pub enum TxnOperation {
 }
 
 /// What a transaction may do with a catalog entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum CatalogVerb {
     /// Write unconditionally.
     Set,
@@ -247,13 +235,7 @@ pub enum CatalogVerb {
 impl CatalogVerb {
     /// Its word in Consul's API.
     pub fn word(self) -> &'static str {
-        match self {
-            Self::Set => "set",
-            Self::Cas(_) => "cas",
-            Self::Get => "get",
-            Self::Delete => "delete",
-            Self::DeleteCas(_) => "delete-cas",
-        }
+        self.into()
     }
 }
 

@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 /// How much an operator wants a server to be promoted. Better ones come first.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum PromotionRule {
     /// Before others.
     Prefer,
@@ -19,12 +20,7 @@ pub enum PromotionRule {
 impl PromotionRule {
     /// The name by which operators know it.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Prefer => "prefer",
-            Self::Neutral => "neutral",
-            Self::PreferNot => "prefer_not",
-            Self::MustNot => "must_not",
-        }
+        self.into()
     }
 
     /// The rule with this name.

@@ -12,13 +12,16 @@ use crate::sighting::Verdict;
 use crate::{Action, Cluster, InstanceKey, Picture, Policy, Sighting, Task};
 
 /// The reason for a task.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Chore {
     /// A deposed primary is writable. This and the next are done even during a recovery or a refactoring.
     Fence,
     /// A primary was replaced a moment ago, and clients may have been sent back to it.
+    #[strum(serialize = "disconnect-clients")]
     Evict,
     /// A replica has emptied its `MEMORY` tables. The primary commits those GTIDs too, so that they are not errant.
+    #[strum(serialize = "inject-empty")]
     Adopt,
     /// A replica is connected to a source that no observer reaches, and hears nothing. A new connection tells whether
     /// the source is idle or gone, long before the replica's own time-out would.
@@ -36,6 +39,7 @@ pub enum Chore {
     /// The primary is read-only.
     MakeWritable,
     /// The primary has too few or too many semi-synchronous replicas.
+    #[strum(serialize = "adjust-semi-sync")]
     SemiSync,
     /// Enough of them have received the commits that wait.
     ReleaseCommits,
@@ -46,21 +50,7 @@ pub enum Chore {
 impl Chore {
     /// Its name in the audit.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Fence => "fence",
-            Self::Evict => "disconnect-clients",
-            Self::Adopt => "inject-empty",
-            Self::Reconnect => "reconnect",
-            Self::Retry => "retry",
-            Self::AllowPrivilegedWrites => "allow-privileged-writes",
-            Self::MakeReadOnly => "make-read-only",
-            Self::Rejoin => "rejoin",
-            Self::Restart => "restart",
-            Self::MakeWritable => "make-writable",
-            Self::SemiSync => "adjust-semi-sync",
-            Self::ReleaseCommits => "release-commits",
-            Self::DisconnectReplica => "disconnect-replica",
-        }
+        self.into()
     }
 
     /// How long after a try there is no other for the same server.

@@ -21,7 +21,8 @@ use crate::reply::{self, Outcome, Refused};
 use crate::shared::Shared;
 
 /// The health of an instance, best first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 enum Health {
     Passing,
     Warning,
@@ -31,12 +32,7 @@ enum Health {
 
 impl Health {
     fn word(self) -> &'static str {
-        match self {
-            Self::Passing => "passing",
-            Self::Warning => "warning",
-            Self::Critical => "critical",
-            Self::Maintenance => "maintenance",
-        }
+        self.into()
     }
 
     fn status(self) -> StatusCode {

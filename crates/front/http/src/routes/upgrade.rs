@@ -36,12 +36,7 @@ struct FormatView {
 
 fn view(upgrade: &Upgrade) -> UpgradeView<'_> {
     UpgradeView {
-        state: match upgrade.stage() {
-            UpgradeStage::Complete => "complete",
-            UpgradeStage::Mixed => "mixed",
-            UpgradeStage::Activating => "activating",
-            UpgradeStage::Pending => "pending",
-        },
+        state: upgrade.stage().into(),
         active_format: upgrade.active,
         newest_format: upgrade.newest(),
         servers: upgrade.servers.iter().map(|(name, format)| ServerView { name, newest_format: *format }).collect(),

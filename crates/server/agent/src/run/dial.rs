@@ -6,7 +6,8 @@ use std::net::SocketAddr;
 use tokio::net::TcpStream;
 
 /// The protocol of an address. Named ports depend on it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub(super) enum Protocol {
     Tcp,
     Udp,
@@ -14,10 +15,7 @@ pub(super) enum Protocol {
 
 impl Protocol {
     fn word(self) -> &'static str {
-        match self {
-            Self::Tcp => "tcp",
-            Self::Udp => "udp",
-        }
+        self.into()
     }
 }
 

@@ -41,7 +41,8 @@ impl Default for AclConfig {
 }
 
 /// What holds for a token that can't be confirmed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum DownPolicy {
     /// Everything is allowed, except managing ACLs.
     Allow,
@@ -59,11 +60,6 @@ impl DownPolicy {
 
     /// Its word in the configuration.
     pub fn word(self) -> &'static str {
-        match self {
-            Self::Allow => "allow",
-            Self::Deny => "deny",
-            Self::ExtendCache => "extend-cache",
-            Self::AsyncCache => "async-cache",
-        }
+        self.into()
     }
 }

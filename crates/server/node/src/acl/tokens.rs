@@ -7,17 +7,20 @@ use quorate_protocol::Caller;
 use tokio::sync::watch;
 
 /// What an agent uses a token for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum AgentToken {
     /// Requests that carry no token, and anything below that has none of its own.
     Default,
     /// The agent's own node in the catalog, its coordinate, and remote execution.
     Agent,
     /// Lets its holder operate this agent while no server answers. It means nothing anywhere else.
+    #[strum(serialize = "agent_recovery")]
     Recovery,
     /// Replication from a different datacenter.
     Replication,
     /// Services and checks from configuration files.
+    #[strum(serialize = "config_file_service_registration")]
     Registration,
     /// DNS queries.
     Dns,
@@ -30,14 +33,7 @@ impl AgentToken {
 
     /// Its word in the configuration and in the API.
     pub fn word(self) -> &'static str {
-        match self {
-            Self::Default => "default",
-            Self::Agent => "agent",
-            Self::Recovery => "agent_recovery",
-            Self::Replication => "replication",
-            Self::Registration => "config_file_service_registration",
-            Self::Dns => "dns",
-        }
+        self.into()
     }
 }
 

@@ -172,7 +172,8 @@ impl Default for Weights {
 }
 
 /// The status of a check.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum CheckStatus {
     /// Healthy.
     Passing,
@@ -189,11 +190,7 @@ impl CheckStatus {
 
     /// The word used in the API, in DNS metadata and in configuration.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Passing => "passing",
-            Self::Warning => "warning",
-            Self::Critical => "critical",
-        }
+        self.into()
     }
 
     /// The status that this word stands for.

@@ -6,23 +6,10 @@ use quorate_base::duration::GoDuration;
 use quorate_failover::{Hook, HookCommand};
 use quorate_topology::HookKind;
 use serde_json::Value;
+use strum::VariantArray as _;
 
 use super::super::resolver::{DAY, seconds};
 use super::Block;
-
-const KINDS: [HookKind; 11] = [
-    HookKind::Detection,
-    HookKind::PreTakeover,
-    HookKind::PreFailover,
-    HookKind::Fence,
-    HookKind::PostPrimary,
-    HookKind::PostIntermediate,
-    HookKind::PostFailover,
-    HookKind::PostFailure,
-    HookKind::PostTakeover,
-    HookKind::PostTakePrimary,
-    HookKind::Rebuild,
-];
 
 /// How long a hook may run by default. Nobody may be able to write meanwhile.
 const TIMEOUT: GoDuration = seconds(30);
@@ -44,7 +31,7 @@ impl Block<'_, '_> {
             });
             (kind, hooks.collect::<Vec<_>>())
         };
-        KINDS.into_iter().map(of_kind).filter(|(_, hooks)| !hooks.is_empty()).collect()
+        HookKind::VARIANTS.iter().copied().map(of_kind).filter(|(_, hooks)| !hooks.is_empty()).collect()
     }
 }
 
