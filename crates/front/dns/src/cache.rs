@@ -19,7 +19,7 @@ const ENTRIES_MAX: usize = 256;
 const INSTANCES_MAX: usize = 262_144;
 
 /// Instances, by the name in the question.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Cache {
     entries: HashMap<Box<[u8]>, Entry>,
     /// The number of instances in all entries.
@@ -38,10 +38,6 @@ struct Entry {
 }
 
 impl Cache {
-    pub(crate) fn new() -> Self {
-        Self { entries: HashMap::new(), instances: 0 }
-    }
-
     /// Forgets everything.
     pub(crate) fn clear(&mut self) {
         self.entries.clear();

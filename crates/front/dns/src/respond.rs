@@ -70,7 +70,7 @@ pub struct Responder {
 impl Responder {
     /// A responder for a zone, with its randomness.
     pub fn new(zone: Zone, random: Shuffle) -> Self {
-        Self { zone, random, cache: Cache::new() }
+        Self { zone, random, cache: Cache::default() }
     }
 
     /// The zone that it answers for.
