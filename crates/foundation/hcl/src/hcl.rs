@@ -21,8 +21,7 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Item>, Error> {
     // Windows line breaks mean the same.
     let text = text.replace("\r\n", "\n");
     let mut reader = Reader { cursor: Cursor::new(&text), depth: 0 };
-    let (items, _) = reader.items(&Word::End, "a key or the end of the file")?;
-    Ok(items)
+    reader.items(&Word::End, "a key or the end of the file")
 }
 
 struct Reader<'a> {
@@ -36,7 +35,7 @@ impl Reader<'_> {
     }
 
     /// Takes items up to `end`.
-    fn items(&mut self, end: &Word, expected: &'static str) -> Result<(Vec<Item>, Token), Error> {
+    fn items(&mut self, end: &Word, expected: &'static str) -> Result<Vec<Item>, Error> {
         let mut items = Vec::new();
         let mut token = self.next()?;
         while token.word != *end {
@@ -46,7 +45,7 @@ impl Reader<'_> {
                 token = self.next()?;
             }
         }
-        Ok((items, token))
+        Ok(items)
     }
 
     fn item(&mut self, first: Token, expected: &'static str) -> Result<Item, Error> {
@@ -85,10 +84,7 @@ impl Reader<'_> {
     }
 
     fn object(&mut self, place: LineColumn) -> Result<Node, Error> {
-        self.deeper(place, |reader| {
-            let (items, _) = reader.items(&Word::Sign('}'), "a key or \"}\"")?;
-            Ok(Shape::Object(items))
-        })
+        self.deeper(place, |reader| reader.items(&Word::Sign('}'), "a key or \"}\"").map(Shape::Object))
     }
 
     fn list(&mut self, place: LineColumn) -> Result<Node, Error> {

@@ -20,9 +20,9 @@ pub(crate) fn hcl(cursor: &mut Cursor<'_>) -> Result<String, Error> {
             Some('{') if braces > 0 => braces += 1,
             Some('}') if braces > 0 => braces -= 1,
             Some('\\') => {
-                let byte_or_char = escape(cursor, &before)?;
+                let escaped = escape(cursor, &before)?;
                 if braces == 0 {
-                    byte_or_char.push(&mut bytes);
+                    bytes.extend(escaped);
                     continue;
                 }
             }
@@ -33,42 +33,24 @@ pub(crate) fn hcl(cursor: &mut Cursor<'_>) -> Result<String, Error> {
     String::from_utf8(bytes).or_else(|_| start.error(Problem::Utf8))
 }
 
-/// The meaning of an escape.
-enum Escaped {
-    Byte(u8),
-    Char(char),
-}
-
-impl Escaped {
-    fn push(self, bytes: &mut Vec<u8>) {
-        match self {
-            Self::Byte(byte) => bytes.push(byte),
-            Self::Char(c) => bytes.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
-        }
-    }
-}
-
-/// Takes the rest of an escape whose backslash is at `start`.
-fn escape(cursor: &mut Cursor<'_>, start: &Cursor<'_>) -> Result<Escaped, Error> {
-    let letter = cursor.next();
-    let escaped = match letter {
-        Some('a') => Some(Escaped::Byte(7)),
-        Some('b') => Some(Escaped::Byte(8)),
-        Some('f') => Some(Escaped::Byte(12)),
-        Some('n') => Some(Escaped::Byte(b'\n')),
-        Some('r') => Some(Escaped::Byte(b'\r')),
-        Some('t') => Some(Escaped::Byte(b'\t')),
-        Some('v') => Some(Escaped::Byte(11)),
-        Some('\\') => Some(Escaped::Byte(b'\\')),
-        Some('"') => Some(Escaped::Byte(b'"')),
-        Some(first @ '0'..='7') => {
-            let rest = digits(cursor, 2, 8);
-            let value = rest.map(|rest| (u32::from(first) - u32::from('0')) * 64 + rest);
-            value.and_then(|value| u8::try_from(value).ok()).map(Escaped::Byte)
-        }
-        Some('x') => digits(cursor, 2, 16).and_then(|value| u8::try_from(value).ok()).map(Escaped::Byte),
-        Some('u') => digits(cursor, 4, 16).map(character).map(Escaped::Char),
-        Some('U') => digits(cursor, 8, 16).filter(|code| *code <= 0x0010_FFFF).map(character).map(Escaped::Char),
+/// Takes the rest of an escape whose backslash is at `start`, and returns its bytes.
+fn escape(cursor: &mut Cursor<'_>, start: &Cursor<'_>) -> Result<Vec<u8>, Error> {
+    let byte = |value: u32| Some(vec![u8::try_from(value).ok()?]);
+    let utf8 = |code| character(code).to_string().into_bytes();
+    let escaped = match cursor.next() {
+        Some('a') => Some(vec![7]),
+        Some('b') => Some(vec![8]),
+        Some('f') => Some(vec![12]),
+        Some('n') => Some(vec![b'\n']),
+        Some('r') => Some(vec![b'\r']),
+        Some('t') => Some(vec![b'\t']),
+        Some('v') => Some(vec![11]),
+        Some('\\') => Some(vec![b'\\']),
+        Some('"') => Some(vec![b'"']),
+        Some(first @ '0'..='7') => digits(cursor, 2, 8).and_then(|rest| byte(first.to_digit(8)? * 64 + rest)),
+        Some('x') => digits(cursor, 2, 16).and_then(byte),
+        Some('u') => digits(cursor, 4, 16).map(utf8),
+        Some('U') => digits(cursor, 8, 16).filter(|code| *code <= 0x0010_FFFF).map(utf8),
         _ => None,
     };
     escaped.ok_or_else(|| start.place.error(Problem::Escape(cursor.since(start).to_owned())))
