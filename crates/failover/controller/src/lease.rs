@@ -13,9 +13,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_node::Handle;
 use quorate_protocol::{Caller, Consistency, LEASE_PREFIX, Proposal, Query, calls};
-use quorate_state::{
-    KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionBehavior, SessionId, SessionReference, Stamp,
-};
+use quorate_state::{KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionId, SessionReference};
 use quorate_topology::{Action, Databases, Heartbeat, InstanceKey, Symptom};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -153,17 +151,11 @@ impl Lease {
 
     async fn create_session(&self, node: &Handle, caller: &Caller) -> Result<SessionId, Error> {
         let session = Session {
-            id: SessionId::new(node.host().random.uuid()).expect("a random UUID is not nil"),
             name: format!("lease of {}", self.database),
             node: node.name().to_owned(),
-            lock_delay_ns: 0,
-            behavior: SessionBehavior::Release,
             ttl: format!("{}ms", self.ttl.as_millis()),
             ttl_ms: self.ttl.as_millis() as u64,
-            node_checks: None,
-            checks: Vec::new(),
-            service_checks: None,
-            stamp: Stamp::default(),
+            ..Session::new(SessionId::new(node.host().random.uuid()).expect("a random UUID is not nil"))
         };
         match propose(node, caller, Operation::SessionCreate(session), None).await? {
             Response::Session(id) => Ok(id),

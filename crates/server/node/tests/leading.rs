@@ -15,7 +15,7 @@ use quorate_protocol::{
 };
 use quorate_state::{
     Check, CheckStatus, KeyOperation, KeyValue, KeyVerb, Node, Operation, Record, Registration, RestoreStep, Service,
-    Session, SessionBehavior, SessionId, Stamp,
+    Session, SessionId,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -106,19 +106,7 @@ async fn prepared_queries_are_refused_until_their_format_is_active() {
 
 /// A session on a node, which is tied to the node's health.
 fn session(id: SessionId, node: &str) -> Session {
-    Session {
-        id,
-        name: String::new(),
-        node: node.into(),
-        lock_delay_ns: 0,
-        behavior: SessionBehavior::Release,
-        ttl: String::new(),
-        ttl_ms: 0,
-        node_checks: Some(vec!["serfHealth".into()]),
-        checks: Vec::new(),
-        service_checks: None,
-        stamp: Stamp::default(),
-    }
+    Session { node: node.into(), node_checks: Some(vec!["serfHealth".into()]), ..Session::new(id) }
 }
 
 /// How often something was timed.

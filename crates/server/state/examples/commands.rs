@@ -5,7 +5,7 @@
 
 use quorate_state::{
     Changes, Check, CheckStatus, Command, Deregistration, KeyOperation, KeyValue, KeyVerb, Node, Operation, Record,
-    Registration, Service, Session, SessionBehavior, SessionId, SessionReference, Stamp, State, StateBuilder, Topic,
+    Registration, Service, Session, SessionId, SessionReference, State, StateBuilder, Topic,
 };
 
 #[global_allocator]
@@ -181,17 +181,13 @@ fn session(number: u64) -> Session {
     // Spread out, like random ids.
     let high = (number + 1).wrapping_mul(0x9E37_79B9_7F4A_7C15);
     Session {
-        id: SessionId::new(uuid::Uuid::from_u64_pair(high, number + 1)).expect("not nil"),
         name: "worker".into(),
         node: "n".into(),
         lock_delay_ns: 15_000_000_000,
-        behavior: SessionBehavior::Release,
         ttl: "15s".into(),
         ttl_ms: 15_000,
         node_checks: Some(vec!["serfHealth".into()]),
-        checks: vec![],
-        service_checks: None,
-        stamp: Stamp::default(),
+        ..Session::new(SessionId::new(uuid::Uuid::from_u64_pair(high, number + 1)).expect("not nil"))
     }
 }
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use quorate_base::Coordinate;
 use quorate_state::{
     COORDINATES_MAX, Changes, Check, Command, Deregistration, Header, KeyEntry, KeyOperation, KeyValue, KeyVerb, Node,
-    NodeCoordinate, Operation, Record, Refusal, Response, RestoreStep, Service, Session, SessionBehavior, SessionId,
-    SessionReference, Stamp, State, Topic,
+    NodeCoordinate, Operation, Record, Refusal, Response, RestoreStep, Service, Session, SessionId, SessionReference,
+    Stamp, State, Topic,
 };
 use uuid::Uuid;
 
@@ -28,19 +28,7 @@ fn node(name: &str) -> Record {
 }
 
 fn session(id: SessionId, node: &str) -> Record {
-    Record::Session(Arc::new(Session {
-        id,
-        name: String::new(),
-        node: node.into(),
-        lock_delay_ns: 0,
-        behavior: SessionBehavior::Release,
-        ttl: String::new(),
-        ttl_ms: 0,
-        node_checks: None,
-        checks: Vec::new(),
-        service_checks: None,
-        stamp: STAMP,
-    }))
+    Record::Session(Arc::new(Session { node: node.into(), stamp: STAMP, ..Session::new(id) }))
 }
 
 fn coordinate(node: &str, height: f64) -> NodeCoordinate {

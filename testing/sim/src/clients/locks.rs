@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use quorate_linearizability::{self as linearizability, Entry, LockAnswer, LockCall};
 use quorate_protocol::{Answer, Consistency, Query};
 use quorate_state::{
-    KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionBehavior, SessionId, SessionReference, Stamp,
+    KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionBehavior, SessionId, SessionReference,
 };
 
 use super::home::HOME;
@@ -45,17 +45,10 @@ pub(super) fn new_session(client: u64, router: &mut Router) -> Session {
     // Neither part is 0.
     let id = uuid::Uuid::from_u64_pair(router.random().u64(1..), client + 1);
     Session {
-        id: SessionId::new(id).expect("it is not 0"),
         name: format!("client-{client}"),
         node: HOME.into(),
-        lock_delay_ns: 0,
-        behavior: SessionBehavior::Release,
-        ttl: String::new(),
-        ttl_ms: 0,
         node_checks: Some(Vec::new()),
-        checks: Vec::new(),
-        service_checks: None,
-        stamp: Stamp::default(),
+        ..Session::new(SessionId::new(id).expect("it is not 0"))
     }
 }
 

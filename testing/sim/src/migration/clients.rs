@@ -6,8 +6,7 @@ use std::time::Duration;
 use quorate_node::Handle;
 use quorate_protocol::{Answer, Ask, Body, Consistency, Proposal, Query, Reply, Request};
 use quorate_state::{
-    Index, KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionBehavior, SessionId, SessionReference,
-    Stamp,
+    Index, KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionId, SessionReference,
 };
 use tokio::time::{Instant, sleep};
 
@@ -58,18 +57,12 @@ impl<'a> Clients<'a> {
     pub(super) fn new(world: &'a World, is_strict: bool) -> Self {
         let registration = world.node(0).expect("it never stops").leader().registration();
         let session = Session {
-            id: SESSION,
-            name: String::new(),
             node: registration.node.name.clone(),
-            lock_delay_ns: 0,
-            behavior: SessionBehavior::Release,
             ttl: "10s".to_owned(),
             ttl_ms: 10_000,
             // A leader that was cut off may find any agent failed.
             node_checks: Some(registration.checks.iter().filter(|_| is_strict).map(|check| check.id.clone()).collect()),
-            checks: Vec::new(),
-            service_checks: None,
-            stamp: Stamp::default(),
+            ..Session::new(SESSION)
         };
         let lock = write(LOCK, |value| KeyVerb::Lock(value, SessionReference(SESSION.to_string())));
         for operation in

@@ -2,7 +2,7 @@
 
 use quorate_base::duration::GoDuration;
 use quorate_base::msgpack::Value;
-use quorate_state::{ServiceCheckReference, Session, SessionBehavior, SessionId, Stamp};
+use quorate_state::{ServiceCheckReference, Session, SessionBehavior, SessionId};
 use serde_json::{Value as Json, json};
 use uuid::Uuid;
 
@@ -37,19 +37,7 @@ pub fn session_id(value: &Value<'_>) -> Option<SessionId> {
 
 /// Reads a session; `None` if it has no id.
 pub fn read_session(entry: &Value<'_>) -> Option<Session> {
-    let mut session = Session {
-        id: session_id(entry.fields().find(|(name, _)| *name == b"ID")?.1)?,
-        name: String::new(),
-        node: String::new(),
-        lock_delay_ns: 0,
-        behavior: SessionBehavior::Release,
-        ttl: String::new(),
-        ttl_ms: 0,
-        node_checks: None,
-        checks: Vec::new(),
-        service_checks: None,
-        stamp: Stamp::default(),
-    };
+    let mut session = Session::new(session_id(entry.fields().find(|(name, _)| *name == b"ID")?.1)?);
     for (name, value) in entry.fields() {
         match name {
             b"Name" => session.name = value.text(),

@@ -6,7 +6,7 @@ use quorate_gossip::pool::CLUSTER_TAG;
 use quorate_protocol::{
     Answer, Body, Consistency, Govern, NodeId, PoolReply, PoolRequest, Presence, Query, Reply, StatusFreshness,
 };
-use quorate_state::{Operation, Session, SessionBehavior, SessionId, Stamp};
+use quorate_state::{Operation, Session, SessionId};
 use tokio::time::sleep;
 
 use crate::cluster::world::*;
@@ -81,19 +81,7 @@ async fn a_renamed_client_agent_keeps_its_sessions_when_the_leader_changes() {
     world.propose(5, Operation::Register(Box::new((*world.node(5).leader().registration()).clone()))).await;
     until("it is healthy", async || checks_of(&world, "renamed").await == ["passing"]).await;
     let id = SessionId::new(uuid::Uuid::from_u128(7)).unwrap();
-    let session = Session {
-        id,
-        name: String::new(),
-        node: "renamed".into(),
-        lock_delay_ns: 0,
-        behavior: SessionBehavior::Release,
-        ttl: String::new(),
-        ttl_ms: 0,
-        node_checks: Some(vec!["serfHealth".into()]),
-        checks: Vec::new(),
-        service_checks: None,
-        stamp: Stamp::default(),
-    };
+    let session = Session { node: "renamed".into(), node_checks: Some(vec!["serfHealth".into()]), ..Session::new(id) };
     world.node(5).propose(Operation::SessionCreate(session)).await.unwrap();
     world.serve(4, Body::Govern(Govern::TransferLeadership(None))).await.unwrap();
     for _ in 0..70 {

@@ -45,6 +45,23 @@ pub struct Session {
 }
 
 impl Session {
+    /// A session with no node yet, and no checks, time-to-live or lock delay. It releases its keys when it ends.
+    pub fn new(id: SessionId) -> Self {
+        Self {
+            id,
+            name: String::new(),
+            node: String::new(),
+            lock_delay_ns: 0,
+            behavior: SessionBehavior::Release,
+            ttl: String::new(),
+            ttl_ms: 0,
+            node_checks: None,
+            checks: Vec::new(),
+            service_checks: None,
+            stamp: Stamp::default(),
+        }
+    }
+
     /// The ids of all checks that the session depends on.
     pub fn all_checks(&self) -> impl Iterator<Item = &str> {
         let of_node = self.node_checks.iter().flatten().chain(&self.checks);

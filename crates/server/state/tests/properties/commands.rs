@@ -60,17 +60,10 @@ fn prologue() -> Vec<Command> {
             ..Registration::default()
         };
         let session = Session {
-            id: session(number),
-            name: String::new(),
             node: node.into(),
             lock_delay_ns: 5_000_000_000,
-            behavior: SessionBehavior::Release,
-            ttl: String::new(),
-            ttl_ms: 0,
             node_checks: Some(vec!["c1".into()]),
-            checks: Vec::new(),
-            service_checks: None,
-            stamp: Stamp::default(),
+            ..Session::new(session(number))
         };
         let value = KeyValue { value: Box::default(), flags: 0 };
         let verb = KeyVerb::Lock(value, SessionReference(session.id.to_string()));

@@ -86,22 +86,9 @@ impl SessionTimers {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use quorate_state::{SessionBehavior, Stamp};
 
     pub(crate) fn session(number: u128, ttl_ms: u64) -> Session {
-        Session {
-            id: SessionId::new(uuid::Uuid::from_u128(number)).unwrap(),
-            name: String::new(),
-            node: String::new(),
-            lock_delay_ns: 0,
-            behavior: SessionBehavior::Release,
-            ttl: String::new(),
-            ttl_ms,
-            node_checks: None,
-            checks: Vec::new(),
-            service_checks: None,
-            stamp: Stamp::default(),
-        }
+        Session { ttl_ms, ..Session::new(SessionId::new(uuid::Uuid::from_u128(number)).unwrap()) }
     }
 
     #[test]
