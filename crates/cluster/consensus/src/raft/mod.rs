@@ -13,3 +13,4 @@ pub(crate) mod storage;
 #[cfg(test)]
 mod suite;
 pub(crate) mod type_config;
+mod watch;

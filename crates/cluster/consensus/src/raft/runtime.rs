@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use openraft::AsyncRuntime;
 use openraft::rt::Instant as _;
-use openraft_rt_tokio::{TokioInstant, TokioMpsc, TokioMutex, TokioOneshot, TokioRuntime, TokioWatch};
+use openraft_rt_tokio::{TokioInstant, TokioMpsc, TokioMutex, TokioOneshot, TokioRuntime};
 use quorate_base::task;
 use tokio::sync::oneshot;
 
@@ -36,7 +36,7 @@ impl AsyncRuntime for HostRuntime {
     type Timeout<R, T: Future<Output = R> + Send> = tokio::time::Timeout<T>;
     type ThreadLocalRng = HostRng;
     type Mpsc = TokioMpsc;
-    type Watch = TokioWatch;
+    type Watch = super::watch::Watch;
     type Oneshot = TokioOneshot;
     type Mutex<T: Send + 'static> = TokioMutex<T>;
 
