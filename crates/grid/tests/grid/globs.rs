@@ -175,6 +175,8 @@ fn the_last_archive_of_a_log_may_be_deleted_once_it_is_read() {
         if restarts {
             follower.stop();
         }
+        // The next file may get its inode, and only the time of creation tells them apart.
+        directory.await_next_tick();
         directory.remove("retired.log.1.gz");
         directory.write("web.log", "b\n");
         assert_eq!(follower.drain().unwrap(), ["a", "b"]);

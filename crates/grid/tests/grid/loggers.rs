@@ -14,6 +14,8 @@ fn check(log: &str, prepare: impl Fn(&Directory), rotate: impl Fn(&Directory, u3
         prepare(&directory);
         directory.write(log, "before the start\n");
         rotate(&directory, 1);
+        // A file of the same tick as the first line may be a newer one, so it would be read.
+        directory.await_next_tick();
         let (mut follower, mut written) = (Follower::new(&directory, log), Vec::new());
         for round in 0..=6 {
             let mut write = |line: String| {

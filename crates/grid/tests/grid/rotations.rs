@@ -360,6 +360,7 @@ fn a_backup_is_not_read_when_its_original_moves_on() {
 fn naming_the_rotated_files_later_repeats_nothing() {
     let directory = Directory::new();
     directory.append("app.log.Old", 1, "before the start\n");
+    directory.await_next_tick();
     directory.write("app.log", "first\n");
     let mut follower = Follower::new(&directory, "app.log");
     let days = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
