@@ -1,7 +1,9 @@
 """Scenarios in which replicas connect to their primary again."""
 
+import time
+
 from databases import Database, wait, worded
-from pitfalls import AN_HOUR_MS
+from pitfalls import AN_HOUR_MS, make_semi_sync
 from stage import Stage, scenario
 
 
@@ -26,3 +28,16 @@ def death_after_reconnect(stage: Stage, primary: Database, *replicas: Database) 
         wait(lambda it=replica: it.follows(primary), "it has reconnected")
         wait(lambda: count() == len(replicas), "each replica is counted")
     stage.count(stage.kill(primary), may_lose=False)
+
+
+@scenario()
+def replica_added_by_hand(stage: Stage, primary: Database, acknowledging: Database, other: Database) -> None:
+    """It has the waiting commits already and never acknowledges them. They go on without `recover_semi_sync`."""
+    make_semi_sync(primary, acknowledging, point="AFTER_SYNC")
+    stage.begin(stall_timeout="4s")
+    stage.writers.start(primary, primary, seconds=1)
+    acknowledging.kill()
+    wait(lambda: "LockedSemiSyncMaster" in str(stage.api("GET", "replication-analysis")), "commits wait")
+    other.run("SET GLOBAL rpl_semi_sync_slave_enabled = 1", "STOP SLAVE IO_THREAD", "START SLAVE IO_THREAD")
+    stage.writers.first_row(time.monotonic())
+    stage.count(primary, may_lose=False)

@@ -119,7 +119,12 @@ fn repair(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<(Chor
             let task = Task { key: cluster.primary.clone(), actions: actions.collect() };
             may_reopen(cluster, picture).then_some((Chore::MakeWritable, task))
         }
-        Code::SemiSyncLocked if may_add_replicas => semi_sync::unlock(&finding.key, picture),
+        Code::SemiSyncLocked if may_add_replicas => {
+            semi_sync::release(&finding.key, picture).or_else(|| semi_sync::add_replica(&finding.key, picture))
+        }
+        Code::SemiSyncLocked if cluster.is_selected(&policy.recover_primaries) => {
+            semi_sync::release(&finding.key, picture)
+        }
         Code::TooManySemiSyncReplicas => semi_sync::drop_surplus(&finding.key, picture),
         _ => None,
     }

@@ -78,8 +78,8 @@ pub(super) fn before_writes(cluster: &Cluster, picture: &Picture, policy: &Polic
     (was_reset || restore(cluster, picture).is_some()).then_some(Action::SetSemiSyncSource(true))
 }
 
-/// What ends the wait of a primary's commits.
-pub(super) fn unlock(key: &InstanceKey, picture: &Picture) -> Option<(Chore, Task)> {
+/// Ends the wait of a primary's commits, if enough semi-synchronous replicas have them.
+pub(super) fn release(key: &InstanceKey, picture: &Picture) -> Option<(Chore, Task)> {
     let primary = picture.current(key)?;
     let end = primary.binlog.as_ref().map(|binlog| &binlog.position);
     // A replica acknowledges nothing that it had received before it began to, and later commits wait in line.
@@ -91,9 +91,12 @@ pub(super) fn unlock(key: &InstanceKey, picture: &Picture) -> Option<(Chore, Tas
                     && primary.executed.beyond(&it.executed.clone().union(&channel.received)) == 0
             })
     };
-    if replicas(key, picture).filter(has_all).count() >= primary.semi_sync.wait_count.max(1) as usize {
-        return Some((Chore::ReleaseCommits, task(key, Action::ReleaseCommits)));
-    }
+    let are_safe = replicas(key, picture).filter(has_all).count() >= primary.semi_sync.wait_count.max(1) as usize;
+    are_safe.then(|| (Chore::ReleaseCommits, task(key, Action::ReleaseCommits)))
+}
+
+/// Makes the best of a primary's other replicas acknowledge.
+pub(super) fn add_replica(key: &InstanceKey, picture: &Picture) -> Option<(Chore, Task)> {
     let spare = replicas(key, picture)
         .filter(|(key, it)| it.is_replicating() && picture.may_acknowledge(key) && !it.semi_sync.is_replica_active);
     let (best, _) = spare.min_by_key(|(key, it)| rank(key, it, picture))?;
