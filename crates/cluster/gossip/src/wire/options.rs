@@ -16,14 +16,11 @@ pub struct Options {
     pub verify_incoming: bool,
     /// Whether to encrypt, once there are keys. Off until all members have them.
     pub verify_outgoing: bool,
-    /// Whether packets that are not encrypted have a checksum. UDP's own is weak, and damaged gossip has been seen in
-    /// the field. Members can read it from version 5 of memberlist's protocol on.
-    pub checksum: bool,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { label: Label::default(), compress: true, verify_incoming: true, verify_outgoing: true, checksum: true }
+        Self { label: Label::default(), compress: true, verify_incoming: true, verify_outgoing: true }
     }
 }
 

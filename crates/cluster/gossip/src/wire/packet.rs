@@ -3,7 +3,7 @@
 //! ```text
 //! 244 · length · label            if the pool has a label
 //! 1 · nonce (12) · … · tag (16)   if it is encrypted; the label is authenticated with it
-//! 12 · checksum (4) · …           otherwise: CRC-32, unless the options turn it off
+//! 12 · checksum (4) · …           otherwise: CRC-32, because UDP's own checksum is weak
 //! 9 · {Algo, Buf}                 if compressing made it shorter
 //! 7 · count · lengths (2 each) · messages, or a single message
 //! ```
@@ -66,8 +66,7 @@ impl Opened {
 /// How many bytes of a datagram are not for messages. Messages fit if their lengths, with [`MESSAGE_OVERHEAD`] for
 /// each, add up to no more than the rest.
 pub fn overhead(keyring: &Keyring, options: &Options) -> usize {
-    let checksum = if options.checksum { CHECKSUM_BYTES } else { 0 };
-    let protection = options.key_for_sending(keyring).map_or(checksum, |_| cipher::OVERHEAD);
+    let protection = options.key_for_sending(keyring).map_or(CHECKSUM_BYTES, |_| cipher::OVERHEAD);
     let count = 2;
     options.label.header().len() + protection + count
 }
@@ -84,10 +83,8 @@ pub fn seal(messages: &[Bytes], nonce: Nonce, keyring: &Keyring, options: &Optio
         encrypted.map_err(|_| Unsendable::TooLong(content.len()))?;
         return Ok(out);
     }
-    if options.checksum {
-        out.push(kind::CHECKSUM);
-        out.extend_from_slice(&crc32fast::hash(&content).to_be_bytes());
-    }
+    out.push(kind::CHECKSUM);
+    out.extend_from_slice(&crc32fast::hash(&content).to_be_bytes());
     out.extend_from_slice(&content);
     Ok(out)
 }

@@ -103,17 +103,12 @@ pub(crate) fn pool() -> impl Strategy<Value = (Keyring, Options)> {
         0 => Keyring::default(),
         length => Keyring::new(Key::new(&vec![7; length]).unwrap()),
     });
-    let flags = any::<[bool; 4]>();
-    (keyring, "[a-z]{0,9}", flags).prop_map(
-        |(keyring, label, [compress, verify_incoming, verify_outgoing, checksum])| {
-            // Nobody can hear a pool that wants encryption and does not encrypt.
-            let verify_incoming = verify_incoming && verify_outgoing;
-            (
-                keyring,
-                Options { label: Label::new(&label).unwrap(), compress, verify_incoming, verify_outgoing, checksum },
-            )
-        },
-    )
+    let flags = any::<[bool; 3]>();
+    (keyring, "[a-z]{0,9}", flags).prop_map(|(keyring, label, [compress, verify_incoming, verify_outgoing])| {
+        // Nobody can hear a pool that wants encryption and does not encrypt.
+        let verify_incoming = verify_incoming && verify_outgoing;
+        (keyring, Options { label: Label::new(&label).unwrap(), compress, verify_incoming, verify_outgoing })
+    })
 }
 
 fn event() -> impl Strategy<Value = Event> {

@@ -85,13 +85,6 @@ fn a_datagram_that_was_cut_off_or_damaged_is_noticed() {
 }
 
 #[test]
-fn members_that_know_no_checksums_get_none() {
-    let messages = [codec::encode(&nack(1))];
-    let options = Options { checksum: false, compress: false, ..Options::default() };
-    assert_eq!(seal(&messages, NONCE, &Keyring::default(), &options).unwrap(), messages[0]);
-}
-
-#[test]
 fn more_than_fits_is_refused() {
     let (keyring, options) = (Keyring::default(), Options::default());
     let seal = |messages: &[Bytes]| seal(messages, NONCE, &keyring, &options).map(|bytes| bytes.len());
