@@ -57,7 +57,7 @@ fn read(text: &'static str, keyring: &Keyring, options: &Options) -> String {
 
 fn read_datagram(bytes: &[u8], keyring: &Keyring, options: &Options, kinds: &mut BTreeSet<String>) {
     let opened = packet::open(bytes, keyring, options).unwrap();
-    assert_eq!((opened.malformed, &opened.reason), (0, &None));
+    assert_eq!(opened.malformed, 0);
     assert!(!opened.messages.is_empty());
     if keyring.is_empty() {
         assert_same_datagram(&opened.messages, bytes, options);

@@ -47,18 +47,13 @@ pub struct Opened {
     /// How many more there were that can't be read. Newer releases may have messages that this one does not know, so
     /// the others still count.
     pub malformed: usize,
-    /// What was wrong with the first of those.
-    pub reason: Option<Malformed>,
 }
 
 impl Opened {
     fn add(&mut self, message: Result<Message, Malformed>) {
         match message {
             Ok(message) => self.messages.push(message),
-            Err(reason) => {
-                self.malformed += 1;
-                self.reason.get_or_insert(reason);
-            }
+            Err(_) => self.malformed += 1,
         }
     }
 }

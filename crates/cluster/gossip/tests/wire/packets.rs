@@ -69,7 +69,8 @@ fn messages_that_a_release_does_not_know_do_not_hide_the_others() {
     let (keyring, options) = (Keyring::default(), Options::default());
     let opened = open(&seal(&messages, NONCE, &keyring, &options).unwrap(), &keyring, &options).unwrap();
     assert_eq!(opened.messages, [nack(1), nack(2)]);
-    assert_eq!((opened.malformed, opened.reason), (2, Some(Malformed::Kind(99))));
+    assert_eq!(opened.malformed, 2);
+    assert_eq!(codec::decode(&messages[1]), Err(Malformed::Kind(99)));
 }
 
 #[test]
@@ -100,7 +101,7 @@ proptest! {
         let encoded: Vec<Bytes> = messages.iter().map(codec::encode).collect();
         let bytes = seal(&encoded, NONCE, &keyring, &options).unwrap();
         let opened = open(&bytes, &keyring, &options).unwrap();
-        prop_assert_eq!((opened.malformed, opened.reason), (0, None));
+        prop_assert_eq!(opened.malformed, 0);
         prop_assert_eq!(opened.messages, messages);
         // A sender that counts like this never exceeds its datagrams.
         let counted: usize = encoded.iter().map(|message| message.len() + MESSAGE_OVERHEAD).sum();
