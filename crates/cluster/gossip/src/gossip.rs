@@ -266,11 +266,6 @@ impl Gossip {
         locked(&self.shared.pool).coordinate(name)
     }
 
-    /// The estimated round-trip time between two members.
-    pub fn round_trip_time(&self, one: &str, other: &str) -> Option<Duration> {
-        Some(self.coordinate_of(one)?.distance_to(&self.coordinate_of(other)?))
-    }
-
     /// Diagnostic statistics for this member.
     pub fn statistics(&self) -> Statistics {
         let pool = locked(&self.shared.pool);
@@ -282,7 +277,7 @@ impl Gossip {
             times: pool.times(),
             waiting: CLASSES.map(|class| pool.swim().waiting(Some(class))),
             health: pool.swim().health(),
-            is_encrypted: self.is_encrypted(),
+            is_encrypted: !self.shared.keys.current().is_empty(),
         }
     }
 
@@ -294,11 +289,6 @@ impl Gossip {
     /// All keys of this member.
     pub fn keys(&self) -> Vec<Key> {
         self.shared.keys.current().keys().to_vec()
-    }
-
-    /// Whether gossip is encrypted.
-    pub fn is_encrypted(&self) -> bool {
-        !self.shared.keys.current().is_empty()
     }
 }
 
@@ -320,7 +310,7 @@ pub struct Statistics {
     pub waiting: [usize; 3],
     /// Its health score: 0 is healthy. The higher it is, the more time this member gives the others.
     pub health: u32,
-    /// See [`Gossip::is_encrypted`].
+    /// Whether gossip is encrypted.
     pub is_encrypted: bool,
 }
 

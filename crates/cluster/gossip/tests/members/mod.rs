@@ -114,7 +114,7 @@ async fn changes_are_noticed_and_distances_learned() {
     assert_eq!(two.member("node-1").unwrap().tags(), tags);
 
     sleep(Duration::from_mins(5)).await;
-    let time = one.round_trip_time("node-2", "node-3").unwrap();
+    let time = one.coordinate_of("node-2").unwrap().distance_to(&one.coordinate_of("node-3").unwrap());
     // Each way takes up to 3 ms.
     assert!((1..6).contains(&time.as_millis()), "{time:?}");
 }
