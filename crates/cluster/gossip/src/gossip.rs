@@ -275,7 +275,7 @@ impl Gossip {
             failed: count(Status::Failed),
             left: count(Status::Left),
             times: pool.times(),
-            waiting: CLASSES.map(|class| pool.swim().waiting(Some(class))),
+            waiting: CLASSES.map(|class| pool.swim().waiting(class)),
             health: pool.swim().health(),
             is_encrypted: !self.shared.keys.current().is_empty(),
         }

@@ -300,7 +300,7 @@ impl Pool {
             swim::Event::Reaped(member) => self.hear_reaped(&member.profile.node),
             swim::Event::Conflict { known, other } => self.hear_conflict(now, &known.node, known.address, other),
             swim::Event::RoundTrip { node, time, payload } => self.hear_round_trip(&node, time, &payload),
-            swim::Event::Message { message, .. } => self.hear_message(now, message),
+            swim::Event::Message(message) => self.hear_message(now, message),
             swim::Event::Departed => self.hear_departed(now),
         }
     }

@@ -316,20 +316,18 @@ impl Swim {
         Ok(())
     }
 
-    /// Forgets a member that is gone. Returns whether there was one.
-    pub fn forget(&mut self, now: Duration, node: &str) -> bool {
+    /// Forgets a member that is gone.
+    pub fn forget(&mut self, now: Duration, node: &str) {
         self.wake(now);
-        let was_there = self.forget_one(node);
+        self.forget_one(node);
         self.settle();
-        was_there
     }
 
-    /// Marks a failed member as left. Returns whether there was one.
-    pub fn set_left(&mut self, now: Duration, node: &str) -> bool {
+    /// Marks a failed member as left.
+    pub fn set_left(&mut self, now: Duration, node: &str) {
         self.wake(now);
-        let was_there = self.move_to_left(node);
+        self.move_to_left(node);
         self.settle();
-        was_there
     }
 
     /// The answer to a ping that came over a stream, unless it was meant for another member.
@@ -367,9 +365,9 @@ impl Swim {
         self.rumours.has(Some(class), subject)
     }
 
-    /// The number of queued rumours in a class of the layer above or, for `None`, about members.
-    pub fn waiting(&self, class: Option<Class>) -> usize {
-        self.rumours.count(class)
+    /// The number of queued rumours in a class of the layer above.
+    pub fn waiting(&self, class: Class) -> usize {
+        self.rumours.count(Some(class))
     }
 
     /// What happened so far.
@@ -420,7 +418,7 @@ impl Swim {
             Message::Suspect(claim) => self.hear_suspect(claim),
             Message::Alive(alive) => self.hear_alive(alive, news::Audience::Everyone),
             Message::Dead(claim) => self.hear_dead(claim),
-            Message::User(message) => self.report(Event::Message { from, message: message.clone() }),
+            Message::User(message) => self.report(Event::Message(message.clone())),
             // Errors come over streams.
             Message::Error(_) => self.counters.refused += 1,
         }

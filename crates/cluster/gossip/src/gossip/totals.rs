@@ -50,7 +50,7 @@ pub(super) fn publish(registry: &Registry, shared: Weak<Shared>) {
             swim.rumours_dropped,
         ];
         counters.iter().zip(totals).for_each(|(counter, total)| counter.raise_to(total as f64));
-        queues.iter().for_each(|(queue, class)| queue.record(pool.swim().waiting(Some(*class)) as f64));
+        queues.iter().for_each(|(queue, class)| queue.record(pool.swim().waiting(*class) as f64));
         health.set(f64::from(pool.swim().health()));
     });
 }

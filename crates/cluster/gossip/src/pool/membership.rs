@@ -121,8 +121,8 @@ impl Pool {
         match self.members.get(node).map(|entry| entry.member.status) {
             Some(Status::Alive) => self.change_status(now, node, Status::Alive, Status::Leaving),
             // Reports that it has left, or is forgotten, follow.
-            Some(Status::Failed) => drop(self.swim.set_left(now, node)),
-            Some(Status::Left) if prune => drop(self.swim.forget(now, node)),
+            Some(Status::Failed) => self.swim.set_left(now, node),
+            Some(Status::Left) if prune => self.swim.forget(now, node),
             _ => {}
         }
     }

@@ -5,8 +5,6 @@
 pub struct Counters {
     /// Messages that were ignored because they can't be true, or are about a node that is not admitted.
     pub refused: u64,
-    /// Members that were ignored because there are [`MEMBERS_MAX`](super::MEMBERS_MAX).
-    pub table_full: u64,
     /// Probes at a slower pace, because this member has problems.
     pub degraded_probes: u64,
     /// Alive messages received.

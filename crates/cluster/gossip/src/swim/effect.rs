@@ -93,12 +93,7 @@ pub enum Event {
         payload: Bytes,
     },
     /// A message from the layer above of another member.
-    Message {
-        /// Who sent the packet. A rumour may have begun elsewhere.
-        from: SocketAddr,
-        /// The message.
-        message: Bytes,
-    },
+    Message(Bytes),
     /// The others know that this member is leaving.
     Departed,
 }

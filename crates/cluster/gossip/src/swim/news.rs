@@ -55,13 +55,9 @@ impl Swim {
         }
         let now = moment(self.clock.now());
         let profile = (self.owner.keep)(alive);
-        match self.table.add(profile, alive.incarnation, now) {
-            Some(place) => {
-                self.counters.heard_alive += 1;
-                self.welcome(place, alive, audience);
-            }
-            None => self.counters.table_full += 1,
-        }
+        let Some(place) = self.table.add(profile, alive.incarnation, now) else { return };
+        self.counters.heard_alive += 1;
+        self.welcome(place, alive, audience);
     }
 
     fn hear_from_known(&mut self, place: usize, alive: &Alive, audience: Audience) {
@@ -222,31 +218,27 @@ impl Swim {
         }
     }
 
-    /// Forgets a member that is gone. Returns whether there was one.
-    pub(super) fn forget_one(&mut self, node: &str) -> bool {
-        let Some(place) = self.table.find(node).filter(|&place| !self.table.get(place).is_present()) else {
-            return false;
-        };
+    /// Forgets a member that is gone.
+    pub(super) fn forget_one(&mut self, node: &str) {
+        let Some(place) = self.table.find(node).filter(|&place| !self.table.get(place).is_present()) else { return };
         let member = self.table.get(place).member();
         let since = self.table.get(place).since;
         self.graves.remove(member.condition, since, &member.profile.node);
         self.table.remove(place);
         self.report(Event::Reaped(member));
-        true
     }
 
-    /// A failed member won't come back: from now on it counts as one that left. Returns whether there was one.
-    pub(super) fn move_to_left(&mut self, node: &str) -> bool {
-        let Some(place) = self.table.find(node) else { return false };
+    /// A failed member won't come back: from now on it counts as one that left.
+    pub(super) fn move_to_left(&mut self, node: &str) {
+        let Some(place) = self.table.find(node) else { return };
         let member = self.table.get(place).member();
         let since = self.table.get(place).since;
         if member.condition != Condition::Dead {
-            return false;
+            return;
         }
         self.graves.remove(Condition::Dead, since, &member.profile.node);
         let member = self.bury(place, Condition::Left);
         self.report(Event::Left(member));
-        true
     }
 
     /// Handles an alive message about this member. A mismatch means that it is stale, or that another node has this

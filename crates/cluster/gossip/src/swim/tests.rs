@@ -212,9 +212,10 @@ fn the_gone_are_remembered_until_the_layer_above_forgets_them() {
     ]);
     table.pass(30_000);
     table.expect(&[("alive b/1", ""), ("alive c/1", "")]);
-    assert!(table.swim.set_left(table.now, "b"));
-    assert!(table.swim.forget(table.now, "b"));
-    assert!(!table.swim.forget(table.now, "d"), "it is alive");
+    table.swim.set_left(table.now, "b");
+    table.swim.forget(table.now, "b");
+    table.swim.forget(table.now, "d");
+    assert!(table.swim.member("d").is_some(), "it is alive");
     table.expect(&[("alive b/1", "left b; reaped b; joined b; spreads alive b/1")]);
 }
 
@@ -224,7 +225,7 @@ fn a_full_table_has_room_only_in_place_of_the_gone() {
     let state = |number| NodeState { node: alive(&format!("node-{number}"), 1), condition: Condition::Alive };
     let nodes = (0..MEMBERS_MAX).map(state).collect();
     table.swim.merge(table.now, &Exchange { is_join: true, nodes, user_state: Default::default() }).unwrap();
-    assert_eq!((table.swim.present(), table.swim.counters().table_full), (MEMBERS_MAX, 1));
+    assert_eq!(table.swim.present(), MEMBERS_MAX);
     table.hear("b", "dead node-7/1 by b");
     table.hear("b", "dead node-8/1 by b");
     assert!(table.hear("b", "alive x/1").ends_with(&["reaped node-7".into(), "joined x".into()]));
@@ -280,7 +281,7 @@ fn the_layer_above_can_tell_one_or_all() {
     table.swim.broadcast(table.now, Class::Event, None, "deploy".into()).unwrap();
     table.swim.broadcast(table.now, Class::Intent, Some("x".into()), "join x".into()).unwrap();
     table.swim.broadcast(table.now, Class::Intent, Some("x".into()), "leave x".into()).unwrap();
-    assert_eq!((table.swim.waiting(Some(Class::Intent)), table.swim.waiting(Some(Class::Event))), (1, 1));
+    assert_eq!((table.swim.waiting(Class::Intent), table.swim.waiting(Class::Event)), (1, 1));
     assert_eq!(table.until("spreads").last().unwrap(), "10 ms: spreads b\"leave x\", b\"deploy\"");
     table.swim.set_ack_payload("coordinate".into());
     table.swim.set_meta(table.now, "tags".into()).unwrap();
@@ -288,7 +289,7 @@ fn the_layer_above_can_tell_one_or_all() {
     table.swim.tell(address("c"), "hi".into()).unwrap();
     let log = table.hear("b", "hello");
     assert!(log[0].starts_with("to c: b\"hi\""), "{log:?}");
-    assert_eq!(log[1], "b says b\"hello\"");
+    assert_eq!(log[1], "hears b\"hello\"");
 
     let error = table.swim.tell(address("c"), vec![0; 1_400].into()).unwrap_err();
     assert_eq!(error.to_string(), "the message has 1400 bytes, and 1366 fit into a datagram");

@@ -148,7 +148,7 @@ fn report(event: Event) -> String {
         Event::Left(member) => format!("left {}", member.profile.node),
         Event::Reaped(member) => format!("reaped {}", member.profile.node),
         Event::Conflict { known, other } => format!("{} is at {} and at {other}", known.node, known.address),
-        Event::Message { from, message } => format!("{} says {message:?}", at(from)),
+        Event::Message(message) => format!("hears {message:?}"),
         Event::RoundTrip { node, time, payload } => format!("{node} took {time:?} {payload:?}"),
         Event::Departed => "departed".into(),
     }
