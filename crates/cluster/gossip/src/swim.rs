@@ -428,7 +428,7 @@ impl Swim {
         let bytes = message.len();
         let message = Message::User(message);
         let around = bytes_max(&message) - bytes;
-        let limit = self.room() - around;
+        let limit = size::ROOM_BYTES - around;
         if bytes > limit { Err(TooLong { bytes, limit }) } else { Ok(message) }
     }
 }

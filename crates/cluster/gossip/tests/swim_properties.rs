@@ -131,14 +131,14 @@ proptest! {
             versions: [1, 5, 2, 2, 5, 4],
         };
         let config = Arc::new(Config::default());
-        let mut swim = Swim::new(config.clone(), Arc::new(Owner::default()), &me, seed, Duration::ZERO).unwrap();
+        let mut swim = Swim::new(config, Arc::new(Owner::default()), &me, seed, Duration::ZERO).unwrap();
         let (mut now, mut incarnation) = (Duration::ZERO, 1);
         for step in steps {
             perform(&mut swim, &mut now, step);
             while let Some(effect) = swim.next_effect() {
                 if let Effect::Spread { messages, .. } = &effect {
                     let bytes: usize = messages.iter().map(bytes).sum();
-                    prop_assert!(!messages.is_empty() && bytes <= config.udp_buffer_size);
+                    prop_assert!(!messages.is_empty() && bytes <= 1_400);
                 }
             }
             let itself = swim.member("me").unwrap();

@@ -13,8 +13,6 @@ pub struct Config {
     /// [`RECONNECT_TIMEOUT_TAG`]. 1 min to 1 year; 72 h in Consul. If a partition lasts longer than this, the two parts
     /// don't find each other again.
     pub reconnect_timeout: Duration,
-    /// How long a member that left is remembered, so that old news doesn't revive it. 1 min to 1 year; 24 h in Consul.
-    pub tombstone_timeout: Duration,
     /// Whether a member that has left finds its pool again when it is restarted.
     pub rejoin_after_leave: bool,
     /// Whether a restarted member keeps calling the members that it remembers, until it has found each of them. Without
@@ -41,7 +39,6 @@ impl Default for Config {
         Self {
             swim: swim::Config::default(),
             reconnect_timeout: Duration::from_hours(72),
-            tombstone_timeout: Duration::from_hours(24),
             rejoin_after_leave: false,
             seeks_all_saved: false,
         }
@@ -54,7 +51,6 @@ impl Config {
         let least = Duration::from_mins(1);
         let most = Duration::from_hours(365 * 24);
         within("reconnect_timeout", self.reconnect_timeout, least, most)?;
-        within("tombstone_timeout", self.tombstone_timeout, least, most)?;
         self.swim.check()
     }
 }

@@ -24,6 +24,9 @@ const MEMBERS_PER_PAUSE: usize = 256;
 /// are gone for good.
 const LATEST_FAILURES: usize = 8;
 
+/// How long a member that left is remembered, so that old news doesn't revive it. Consul has the same.
+const TOMBSTONE_TIMEOUT: Duration = Duration::from_hours(24);
+
 impl Pool {
     /// Schedules reaping, now that a member is gone.
     pub(super) fn plan_reaping(&mut self, now: Duration) {
@@ -51,7 +54,7 @@ impl Pool {
         let own = member.tags().get(RECONNECT_TIMEOUT_TAG).and_then(|text| GoDuration::parse(text).ok());
         match own.map(GoDuration::to_std) {
             Some(timeout) if !timeout.is_zero() => timeout,
-            _ if member.status == Status::Left => self.config.tombstone_timeout,
+            _ if member.status == Status::Left => TOMBSTONE_TIMEOUT,
             _ => self.config.reconnect_timeout,
         }
     }

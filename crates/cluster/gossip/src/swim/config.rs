@@ -41,13 +41,6 @@ pub struct Config {
     pub push_pull_interval: Duration,
     /// How long the dead still hear the news, in case they are not dead. 0 s to 1 h; 30 s is typical.
     pub gossip_to_the_dead_time: Duration,
-    /// How long a member must have been dead before its name can be reclaimed from a different address. There is no
-    /// wait if it left. 0 s for never, up to 24 h; 30 s in Consul.
-    pub dead_node_reclaim_time: Duration,
-    /// The maximum number of bytes of a datagram, without the pool's label. 900 to 65,507; 1,400 fits into every
-    /// Ethernet. With fewer, there would be no room for the longest description of a member, so nobody would hear of
-    /// it.
-    pub udp_buffer_size: usize,
 }
 
 impl Default for Config {
@@ -62,8 +55,6 @@ impl Default for Config {
             suspicion_max_timeout_mult: 6,
             push_pull_interval: Duration::from_secs(30),
             gossip_to_the_dead_time: Duration::from_secs(30),
-            dead_node_reclaim_time: Duration::from_secs(30),
-            udp_buffer_size: 1_400,
         }
     }
 }
@@ -104,9 +95,7 @@ impl Config {
         within("retransmit_mult", self.retransmit_mult, 1, 16)?;
         within("suspicion_max_timeout_mult", self.suspicion_max_timeout_mult, 1, 100)?;
         within("push_pull_interval", self.push_pull_interval, second, hour)?;
-        within("gossip_to_the_dead_time", self.gossip_to_the_dead_time, Duration::ZERO, hour)?;
-        within("dead_node_reclaim_time", self.dead_node_reclaim_time, Duration::ZERO, 24 * hour)?;
-        within("udp_buffer_size", self.udp_buffer_size, 900, 65_507)
+        within("gossip_to_the_dead_time", self.gossip_to_the_dead_time, Duration::ZERO, hour)
     }
 }
 
@@ -135,11 +124,11 @@ pub(crate) fn within<T: PartialOrd + Debug>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::swim::size::{AROUND_BYTES, bytes_max};
+    use crate::swim::size::{ROOM_BYTES, bytes_max};
     use crate::wire::message::{Alive, Message};
 
     #[test]
-    fn the_smallest_datagram_has_room_for_the_longest_description() {
+    fn a_datagram_has_room_for_the_longest_description() {
         let alive = Alive {
             incarnation: u32::MAX,
             node: "n".repeat(NAME_BYTES_MAX).into(),
@@ -147,11 +136,7 @@ mod tests {
             meta: vec![0; META_BYTES_MAX].into(),
             versions: [1, 5, 2, 2, 5, 4],
         };
-        let bytes = AROUND_BYTES + bytes_max(&Message::Alive(alive));
-        let with_room_for = |udp_buffer_size| Config { udp_buffer_size, ..Config::default() }.check();
-        assert!(with_room_for(bytes - 1).is_err());
-        assert_eq!(with_room_for(900), Ok(()));
-        assert!(bytes <= 900);
+        assert!(bytes_max(&Message::Alive(alive)) <= ROOM_BYTES);
     }
 
     #[test]

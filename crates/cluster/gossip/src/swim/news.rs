@@ -19,6 +19,9 @@ const INCARNATIONS_AHEAD_MAX: u32 = 1 << 24;
 /// If old claims about this member still circulate this long after its last alive message, it sends another.
 const REPEAT_AFTER: Duration = Duration::from_secs(5);
 
+/// How long a member must have been dead before a different address can take its name, as in Consul.
+const RECLAIM_AFTER: Duration = Duration::from_secs(30);
+
 /// Who still has to hear some news.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Audience {
@@ -130,13 +133,12 @@ impl Swim {
 
     /// Whether a node with a member's name may take its place at a different address.
     pub(super) fn may_move(&self, entry: &Entry, alive: &Alive) -> bool {
-        let reclaim = self.config.dead_node_reclaim_time;
         let gone = moment(self.clock.now()).saturating_sub(entry.since);
         match entry.condition {
             Condition::Left => true,
             Condition::Alive => false,
             _ if (self.owner.is_same)(&entry.profile, alive) => true,
-            Condition::Dead => !reclaim.is_zero() && gone > moment(reclaim),
+            Condition::Dead => gone > moment(RECLAIM_AFTER),
             Condition::Suspect => false,
         }
     }

@@ -6,7 +6,10 @@
 use crate::wire::message::{Claim, Message, Source};
 
 /// The maximum number of bytes around the messages of a datagram: their number, and encryption.
-pub(super) const AROUND_BYTES: usize = 31;
+const AROUND_BYTES: usize = 31;
+
+/// The bytes for messages in a datagram. One of 1,400 bytes fits into every Ethernet.
+pub(super) const ROOM_BYTES: usize = 1_400 - AROUND_BYTES;
 
 /// The fields of each message: a byte for the kind, one for the number of fields, and each name with a byte before it.
 const CLAIM_FIELDS: usize = 2 + 12 + 5 + 5;

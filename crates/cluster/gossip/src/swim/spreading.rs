@@ -13,7 +13,7 @@ use super::Swim;
 use super::effect::Effect;
 use super::member::Profile;
 use super::rumours::Class;
-use super::size::{AROUND_BYTES, bytes_max};
+use super::size::{ROOM_BYTES, bytes_max};
 use super::suspicion::digits;
 use super::table::{Entry, moment};
 use crate::wire::message::{Message, Name};
@@ -38,7 +38,7 @@ impl Swim {
     pub(super) fn send(&mut self, to: SocketAddr, mut messages: Vec<Message>) {
         if !self.rumours.is_empty() {
             let used: usize = messages.iter().map(bytes_max).sum();
-            let room = self.room().saturating_sub(used);
+            let room = ROOM_BYTES.saturating_sub(used);
             self.rumours.fill(&mut messages, room, 1);
         }
         self.effects.push_back(Effect::Send { to, messages });
@@ -79,7 +79,7 @@ impl Swim {
         let mut messages = Vec::new();
         // There are at most 32.
         let receivers = to.len() as u32;
-        self.rumours.fill(&mut messages, self.room(), receivers);
+        self.rumours.fill(&mut messages, ROOM_BYTES, receivers);
         if !messages.is_empty() {
             self.effects.push_back(Effect::Spread { to, messages });
         }
@@ -116,10 +116,5 @@ impl Swim {
             }
         }
         picked
-    }
-
-    /// The bytes for messages in a datagram.
-    pub(super) fn room(&self) -> usize {
-        self.config.udp_buffer_size - AROUND_BYTES
     }
 }
