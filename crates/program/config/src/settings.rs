@@ -5,8 +5,6 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use quorate_base::duration::GoDuration;
-
 use super::definition::Definition;
 use super::definitions::Definitions;
 use super::merge::Merged;
@@ -223,7 +221,7 @@ pub(super) fn resolve(
     resolver.warn_of_watches(&definitions, &limits);
     let default_multiplier = if is_dev { 1 } else { 5 };
     let raft_multiplier = resolver.number("performance.raft_multiplier", default_multiplier, 1..=10);
-    let drain = resolver.duration("performance.leave_drain_time", GoDuration(5 * GoDuration::SECOND.0));
+    let drain = resolver.duration("performance.leave_drain_time", Duration::from_secs(5));
     let cluster = resolver.cluster();
     let http_thread = resolver.flag("performance.http_thread").unwrap_or(cluster.has_other_servers());
     let dns = resolver.dns();
@@ -261,7 +259,7 @@ pub(super) fn resolve(
         limits,
         raft_multiplier: raft_multiplier as u32,
         http_thread,
-        drain: drain.to_std(),
+        drain,
         dns,
         entries,
         checks,
@@ -366,7 +364,7 @@ impl Resolver<'_> {
         CheckSettings {
             enable_scripts,
             enable_local_scripts: self.is_on("enable_local_script_checks"),
-            update_interval: self.duration("check_update_interval", GoDuration(300 * GoDuration::SECOND.0)).to_std(),
+            update_interval: self.duration("check_update_interval", Duration::from_secs(300)),
             output_bytes_max: self.number("check_output_max_size", 4096, 1..=SIZE_LIMIT_MAX) as usize,
             discard_output: self.is_on("discard_check_output"),
         }

@@ -7,7 +7,6 @@ use quorate_protocol::DefaultPolicy;
 use quorate_state::Secret;
 
 use super::Resolver;
-use super::resolver::seconds;
 
 /// Access control.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,7 +28,7 @@ impl Resolver<'_> {
             ttl: ["acl.token_ttl", "acl.policy_ttl", "acl.role_ttl"]
                 .into_iter()
                 .filter(|path| self.entry(path).is_some())
-                .map(|path| self.duration(path, seconds(30)).to_std())
+                .map(|path| self.duration(path, AclConfig::default().ttl))
                 .min()
                 .unwrap_or(AclConfig::default().ttl),
             has_key_list_policy: self.is_on("acl.enable_key_list_policy"),

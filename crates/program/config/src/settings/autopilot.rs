@@ -2,10 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_base::duration::GoDuration;
-
 use super::Resolver;
-use super::resolver::seconds;
 
 /// The autopilot configuration. The first leader of a new cluster writes this into the cluster's data; from then on
 /// only `quorate operator autopilot set-config` changes it.
@@ -28,14 +25,13 @@ pub struct AutopilotSettings {
 impl Resolver<'_> {
     pub(super) fn autopilot(&self) -> AutopilotSettings {
         let number = |path, default| self.number(path, default, 0..=i64::MAX) as u64;
-        let duration = |path, default| self.duration(path, default).to_std();
         AutopilotSettings {
             cleanup_dead_servers: self.flag("autopilot.cleanup_dead_servers").unwrap_or(true),
-            last_contact_threshold: duration("autopilot.last_contact_threshold", GoDuration::from_ms(200)),
+            last_contact_threshold: self.duration("autopilot.last_contact_threshold", Duration::from_millis(200)),
             max_trailing_logs: number("autopilot.max_trailing_logs", 250),
             min_quorum: number("autopilot.min_quorum", 0),
             redundancy_zone_tag: self.text("autopilot.redundancy_zone_tag").unwrap_or_default().to_owned(),
-            server_stabilization_time: duration("autopilot.server_stabilization_time", seconds(10)),
+            server_stabilization_time: self.duration("autopilot.server_stabilization_time", Duration::from_secs(10)),
         }
     }
 }

@@ -63,7 +63,7 @@ impl Resolver<'_> {
             soa: self.soa(defaults.soa),
             recursors: self.recursors(),
             recursor_strategy: self.recursor_strategy(),
-            recursor_timeout: self.recursor_timeout(defaults.recursor_timeout),
+            recursor_timeout: self.nonzero_duration("dns_config.recursor_timeout", defaults.recursor_timeout),
             ..defaults
         };
         self.check_names(&zone);
@@ -154,11 +154,6 @@ impl Resolver<'_> {
             _ => self.report(PATH, "it must be \"sequential\" or \"random\""),
         }
         RecursorStrategy::Sequential
-    }
-
-    fn recursor_timeout(&self, default: Duration) -> Duration {
-        let given = self.duration("dns_config.recursor_timeout", GoDuration(0));
-        if given == GoDuration(0) { default } else { given.to_std() }
     }
 }
 

@@ -2,10 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_base::duration::GoDuration;
 use quorate_node::RequestLimits;
 
-use super::resolver::seconds;
 use super::{Resolver, SIZE_LIMIT_MAX};
 
 /// What requests may ask for.
@@ -48,25 +46,22 @@ impl Resolver<'_> {
     pub(super) fn limits(&self) -> Limits {
         let size = |path| self.number(path, 512 * 1024, 1..=SIZE_LIMIT_MAX) as usize;
         let kv_value_bytes_max = size("limits.kv_max_value_size");
-        let session_ttl_min = match self.duration("session_ttl_min", GoDuration(0)) {
-            GoDuration(0) => seconds(10),
-            given => given,
-        };
-        let wait_max = self.duration("max_query_time", seconds(600));
-        let wait_default = self.duration("default_query_time", seconds(300)).min(wait_max);
+        let session_ttl_min = self.nonzero_duration("session_ttl_min", Duration::from_secs(10));
+        let wait_max = self.duration("max_query_time", Duration::from_secs(600));
+        let wait_default = self.duration("default_query_time", Duration::from_secs(300)).min(wait_max);
         let per_client = self.number("limits.http_max_conns_per_client", CONNECTIONS_PER_CLIENT, i64::MIN..=i64::MAX);
         Limits {
             // As in Consul, zero or a negative value means no limit.
             connections_per_client_max: usize::try_from(per_client).ok().filter(|max| *max > 0).unwrap_or(usize::MAX),
-            handshake_timeout: self.duration("limits.https_handshake_timeout", seconds(5)).to_std(),
+            handshake_timeout: self.duration("limits.https_handshake_timeout", Duration::from_secs(5)),
             kv_value_bytes_max,
             txn_body_bytes_max: size("limits.txn_max_req_len").max(kv_value_bytes_max),
             txn_operations_max: self.number("limits.txn_max_ops", 128, 1..=TXN_OPERATIONS_LIMIT_MAX) as usize,
-            session_ttl_min: session_ttl_min.to_std(),
-            wait_default: wait_default.to_std(),
-            wait_max: wait_max.to_std(),
+            session_ttl_min,
+            wait_default,
+            wait_max,
             discovery_max_stale: self.max_stale("discovery_max_stale", Duration::ZERO),
-            tombstone_ttl: self.duration("tombstone_ttl", seconds(15 * 60)).to_std(),
+            tombstone_ttl: self.duration("tombstone_ttl", Duration::from_secs(15 * 60)),
             requests: self.request_limits(),
         }
     }

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use quorate_base::duration::GoDuration;
 use quorate_node::RequestRate;
 use quorate_peer::Limits;
 
-use super::resolver::{DAY, seconds};
+use super::resolver::DAY;
 use super::{NodeTls, Resolver};
 
 /// How nodes talk to each other: servers among themselves, and client agents with servers.
@@ -33,17 +32,17 @@ const BURST: u32 = 1_000;
 impl Resolver<'_> {
     /// `server_name` is the name that server certificates are valid for.
     pub(super) fn peers(&self, server_name: String) -> PeerSettings {
-        let request_timeout = match self.duration("limits.rpc_client_timeout", seconds(60)) {
+        let request_timeout = match self.duration("limits.rpc_client_timeout", Duration::from_secs(60)) {
             // In Consul this means no time-out. Here every request times out eventually.
-            GoDuration(0) => DAY,
+            Duration::ZERO => DAY.to_std(),
             given => given,
         };
         const HOLD: &str = "performance.rpc_hold_timeout";
-        let leader_wait = self.duration(HOLD, seconds(7)).to_std();
+        let leader_wait = self.duration(HOLD, Duration::from_secs(7));
         PeerSettings {
             tls: self.node_tls(server_name),
             limits: self.peer_limits(),
-            request_timeout: request_timeout.to_std(),
+            request_timeout,
             leader_wait,
             read_wait: self.entry(HOLD).map_or(quorate_node::READ_WAIT, |_| leader_wait),
             request_rate: self.request_rate(),
@@ -55,14 +54,10 @@ impl Resolver<'_> {
         let per_address = self.entry("limits.rpc_max_conns_per_client").and_then(|entry| entry.value.as_i64());
         // As in Consul, zero or a negative value means no limit.
         let per_address = per_address.map(|max| usize::try_from(max).ok().filter(|max| *max > 0).unwrap_or(usize::MAX));
-        let greeting_timeout = match self.duration("limits.rpc_handshake_timeout", GoDuration(0)) {
-            // Without a time-out, a peer that connects and sends nothing would be waited for forever.
-            GoDuration(0) => defaults.greeting_timeout,
-            given => given.to_std(),
-        };
         Limits {
             connections_per_address_max: per_address.unwrap_or(defaults.connections_per_address_max),
-            greeting_timeout,
+            // Without a time-out, a peer that connects and sends nothing would be waited for forever.
+            greeting_timeout: self.nonzero_duration("limits.rpc_handshake_timeout", defaults.greeting_timeout),
             ..defaults
         }
     }

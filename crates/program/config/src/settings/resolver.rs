@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use std::fmt::Display;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
 use quorate_http::Network;
@@ -141,19 +142,25 @@ impl<'a> Resolver<'a> {
     }
 
     /// A duration that is not negative. One longer than a day is replaced by a day, with a warning.
-    pub(super) fn duration(&self, path: &str, default: GoDuration) -> GoDuration {
+    pub(super) fn duration(&self, path: &str, default: Duration) -> Duration {
         match self.given_duration(path) {
             Some(duration) if duration < GoDuration(0) => {
                 self.report(path, format_args!("{} is negative", self.text(path).unwrap_or_default()));
                 default
             }
-            Some(duration) => self.nearest(path, duration, GoDuration(0)..=DAY),
+            Some(duration) => self.nearest(path, duration, GoDuration(0)..=DAY).to_std(),
             None => default,
         }
     }
 
+    /// A duration of up to a day, for a key where zero stands for the default.
+    pub(super) fn nonzero_duration(&self, path: &str, default: Duration) -> Duration {
+        let given = self.duration(path, default);
+        if given.is_zero() { default } else { given }
+    }
+
     /// A limit within these bounds; `None` unless a positive one is given.
-    pub(super) fn time_limit(&self, path: &str, bounds: RangeInclusive<GoDuration>) -> Option<std::time::Duration> {
+    pub(super) fn time_limit(&self, path: &str, bounds: RangeInclusive<GoDuration>) -> Option<Duration> {
         let given = self.given_duration(path)?;
         if given.0 < 0 {
             self.warn(path, "it is negative, so the default is used");
