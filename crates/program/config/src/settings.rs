@@ -5,6 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorate_agent::CheckSettings;
+
 use super::definition::Definition;
 use super::definitions::Definitions;
 use super::merge::Merged;
@@ -172,21 +174,6 @@ impl Addresses {
     }
 }
 
-/// How the agent's checks are run and reported. `quorate_agent::Settings` says more about each.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CheckSettings {
-    /// Whether script checks are allowed, including those registered through the API; off by default.
-    pub enable_scripts: bool,
-    /// Whether script checks are allowed in configuration files; off by default.
-    pub enable_local_scripts: bool,
-    /// How long a change of output alone may wait before it is reported; 5 min by default.
-    pub update_interval: Duration,
-    /// The bytes of output that are kept; 4 KiB by default.
-    pub output_bytes_max: usize,
-    /// Whether output is thrown away.
-    pub discard_output: bool,
-}
-
 /// The upper bound for size limits: 64 MiB, the size of a log file.
 const SIZE_LIMIT_MAX: i64 = 64 << 20;
 
@@ -295,11 +282,8 @@ impl Resolver<'_> {
     fn check_definitions(&self, definitions: &Definitions, checks: &CheckSettings, purpose: Purpose) {
         let is_read = |paths: [&str; 2]| paths.into_iter().all(|path| self.is_read(path));
         let are_scripts_settled = is_read(["enable_script_checks", "enable_local_script_checks"]);
-        let agent = quorate_agent::Settings {
-            enable_script_checks: checks.enable_scripts || !are_scripts_settled,
-            enable_local_script_checks: checks.enable_local_scripts,
-            ..quorate_agent::Settings::default()
-        };
+        let checks = CheckSettings { enable_scripts: checks.enable_scripts || !are_scripts_settled, ..*checks };
+        let agent = quorate_agent::Settings { checks, ..quorate_agent::Settings::default() };
         let may_have_others = !is_read(["service", "services"]) || self.may_have_registered(purpose);
         definitions.admit(agent, may_have_others).into_iter().for_each(|error| self.add_error(error));
         // An agent finds out for itself.
@@ -361,11 +345,13 @@ impl Resolver<'_> {
                            enable_local_script_checks allows scripts from configuration files only";
             self.warn("enable_script_checks", problem);
         }
+        let defaults = CheckSettings::default();
         CheckSettings {
             enable_scripts,
             enable_local_scripts: self.is_on("enable_local_script_checks"),
-            update_interval: self.duration("check_update_interval", Duration::from_secs(300)),
-            output_bytes_max: self.number("check_output_max_size", 4096, 1..=SIZE_LIMIT_MAX) as usize,
+            update_interval: self.duration("check_update_interval", defaults.update_interval),
+            output_bytes_max: self.number("check_output_max_size", defaults.output_bytes_max as i64, 1..=SIZE_LIMIT_MAX)
+                as usize,
             discard_output: self.is_on("discard_check_output"),
         }
     }

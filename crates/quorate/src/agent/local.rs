@@ -62,16 +62,11 @@ pub(super) fn start(
 
 /// The settings of the agent, except for where its files are.
 pub(super) fn agent_settings(settings: &Settings, node: &Handle) -> AgentSettings {
-    let checks = &settings.checks;
     let defaults = AgentSettings::default();
     AgentSettings {
         node: node.leader().registration().node.clone(),
         protected: OF_THE_SERVER.map(str::to_owned).into(),
-        enable_script_checks: checks.enable_scripts,
-        enable_local_script_checks: checks.enable_local_scripts,
-        check_update_interval: checks.update_interval,
-        discard_check_output: checks.discard_output,
-        check_output_bytes_max: checks.output_bytes_max,
+        checks: settings.checks.clone(),
         mesh: settings.sidecars.clone(),
         is_guarded: true,
         boot_id: std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok(),

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_agent::Agent;
+use quorate_agent::{Agent, CheckSettings};
 use quorate_base::metrics::{Counter, Gauge, Registry};
 use quorate_dns::Zone;
 use quorate_http::Server;
@@ -30,7 +30,7 @@ use quorate_config::definitions::Definitions;
 use quorate_config::keys::{is_for_bootstrap, is_reloaded, needs_manual_reload};
 use quorate_config::merge::Merged;
 use quorate_config::network::Machine;
-use quorate_config::settings::{CheckSettings, HttpSettings, Limits, ProcessSettings, TelemetrySettings};
+use quorate_config::settings::{HttpSettings, Limits, ProcessSettings, TelemetrySettings};
 use quorate_config::{self as config, Configuration, Purpose, Settings, Treatment};
 
 /// The reloaded keys that limit how large a write may be.

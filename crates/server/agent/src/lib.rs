@@ -32,4 +32,4 @@ pub use definition::{
 };
 pub use envoy::NEEDS_ENVOY;
 pub use error::{AgentError, DefinitionError};
-pub use settings::{MeshSettings, Settings};
+pub use settings::{CheckSettings, MeshSettings, Settings};

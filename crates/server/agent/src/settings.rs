@@ -22,23 +22,13 @@ pub struct Settings {
     /// Differs after each boot of the machine. Checks keep their status over a restart only if it is known, and the
     /// same.
     pub boot_id: Option<String>,
-    /// Whether scripts may be registered through the API as well. If other machines can reach the API, this lets them
-    /// run commands here.
-    pub enable_script_checks: bool,
-    /// Whether scripts from configuration files are allowed.
-    pub enable_local_script_checks: bool,
+    /// How checks are run and reported.
+    pub checks: CheckSettings,
     /// Whether scripts end if the agent is killed: those of checks, and others that are started with
     /// [`Agent::guard`](crate::Agent::guard). This takes a small process, for which the program must call
     /// [`guard_scripts`](crate::run::guard_scripts) when its first argument is
     /// [`GUARD_COMMAND`](crate::run::GUARD_COMMAND).
     pub is_guarded: bool,
-    /// How long the catalog may lag behind if only the output of a check changes; 5 min by default, 0 for no delay.
-    /// Each update is a write to the servers' log, so short delays cost a lot if many checks print the time.
-    pub check_update_interval: Duration,
-    /// Whether to discard the output of checks.
-    pub discard_check_output: bool,
-    /// How many bytes of a run's output are kept; 4 KiB by default. The definition of a check may override this.
-    pub check_output_bytes_max: usize,
     /// How often all entries are compared with the catalog, and unknown ones removed there; a minute by default. In a
     /// pool of more than 128 members the interval is longer. Random jitter is added each time, so that agents don't all
     /// do this together.
@@ -61,6 +51,35 @@ pub struct Settings {
     pub docker_socket: PathBuf,
     /// How proxies are registered.
     pub mesh: MeshSettings,
+}
+
+/// How checks are run and reported.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CheckSettings {
+    /// Whether scripts may be registered through the API as well. If other machines can reach the API, this lets them
+    /// run commands here.
+    pub enable_scripts: bool,
+    /// Whether scripts from configuration files are allowed.
+    pub enable_local_scripts: bool,
+    /// How long the catalog may lag behind if only the output of a check changes; 5 min by default, 0 for no delay.
+    /// Each update is a write to the servers' log, so short delays cost a lot if many checks print the time.
+    pub update_interval: Duration,
+    /// How many bytes of a run's output are kept; 4 KiB by default. The definition of a check may override this.
+    pub output_bytes_max: usize,
+    /// Whether to discard the output of checks.
+    pub discard_output: bool,
+}
+
+impl Default for CheckSettings {
+    fn default() -> Self {
+        Self {
+            enable_scripts: false,
+            enable_local_scripts: false,
+            update_interval: Duration::from_secs(300),
+            output_bytes_max: 4096,
+            discard_output: false,
+        }
+    }
 }
 
 /// How proxies are registered. Changes need a restart.
@@ -87,12 +106,8 @@ impl Default for Settings {
             directory: None,
             inherits_statuses: false,
             boot_id: None,
-            enable_script_checks: false,
-            enable_local_script_checks: false,
+            checks: CheckSettings::default(),
             is_guarded: false,
-            check_update_interval: Duration::from_secs(300),
-            discard_check_output: false,
-            check_output_bytes_max: 4096,
             full_sync_interval: Duration::from_secs(60),
             commands_max: 1_024,
             connections_max: 4_096,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::support::{Memory, TIMEOUT, check, runnable, service};
-use quorate_agent::{Agent, AgentError, CheckDefinition, ServiceDefinition, Settings};
+use quorate_agent::{Agent, AgentError, CheckDefinition, CheckSettings, ServiceDefinition, Settings};
 use quorate_base::{Disk, Host, MemoryDisk, OpenMode};
 use quorate_state::CheckStatus::{Critical, Passing, Warning};
 use quorate_state::{Check, CheckStatus, Node, Service};
@@ -22,7 +22,7 @@ pub(crate) fn start(
         node: Node { name: "here".into(), address: "10.0.0.1".into(), ..Node::default() },
         protected: vec!["consul".into(), "serfHealth".into()],
         directory: Some(PathBuf::from("/data/agent")),
-        enable_script_checks: true,
+        checks: CheckSettings { enable_scripts: true, ..CheckSettings::default() },
         full_sync_interval: Duration::from_millis(200),
         interval_min: Duration::from_millis(20),
         ..Settings::default()

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_agent::machine::{Machine, RunResult, TtlState};
-use quorate_agent::{Agent, Settings};
+use quorate_agent::{Agent, CheckSettings, Settings};
 use quorate_base::{Host, WallClock};
 use quorate_state::CheckStatus::{self, Critical, Passing};
 
@@ -29,7 +29,7 @@ fn run<T>(host: &Host, second: u64, boot_id: &str, work: impl AsyncFnOnce(&Agent
         let settings = Settings {
             directory: Some("/data/agent".into()),
             boot_id: Some(boot_id.to_owned()),
-            enable_script_checks: true,
+            checks: CheckSettings { enable_scripts: true, ..CheckSettings::default() },
             interval_min: Duration::from_millis(20),
             ..Settings::default()
         };

@@ -190,7 +190,7 @@ impl Machine {
         };
         let Check::Ttl(ttl) = entry.definition.check else { return Err(AgentError::NotTtl(id.to_string())) };
         let id = id.clone();
-        let bytes_max = entry.definition.output_bytes_max(self.settings.check_output_bytes_max);
+        let bytes_max = entry.definition.output_bytes_max(self.settings.checks.output_bytes_max);
         self.timers.set(Timer::Ttl(id.clone()), now.saturating_add(ms(ttl)));
         self.weigh(now, &id, RunResult { status, output: cut(output, bytes_max) });
         if let Some(entry) = self.checks.get_mut(&id) {
@@ -336,7 +336,7 @@ impl Machine {
     /// Sets the status and output of a check, and decides when to write them to the catalog.
     pub(super) fn restore_status(&mut self, now: u64, id: &Id, status: CheckStatus, output: String) {
         self.status_is_known(id);
-        let output = match self.settings.discard_check_output {
+        let output = match self.settings.checks.discard_output {
             true => String::new(),
             // The run has cut it already, and says so in the first line.
             false if output.len() <= OUTPUT_BYTES_MAX + CUT_NOTE_BYTES => output,
@@ -363,7 +363,7 @@ impl Machine {
     }
 
     fn defer_output(&mut self, now: u64, id: &Id) {
-        let interval = ms(self.settings.check_update_interval);
+        let interval = ms(self.settings.checks.update_interval);
         if interval == 0 {
             return self.output_is_due(now, id);
         }

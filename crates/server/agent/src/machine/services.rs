@@ -37,12 +37,12 @@ impl Machine {
     /// Refuses scripts unless they are enabled for this source.
     fn admit_script(&self, check: &Check, source: Source) -> Result<(), AgentError> {
         let settings = &self.settings;
-        if !check.is_script() || settings.enable_script_checks {
+        if !check.is_script() || settings.checks.enable_scripts {
             return Ok(());
         }
         match source {
             Source::Api => Err(AgentError::RemoteScripts),
-            Source::File if settings.enable_local_script_checks => Ok(()),
+            Source::File if settings.checks.enable_local_scripts => Ok(()),
             Source::File => Err(AgentError::Scripts),
         }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_agent::machine::{Effect, Extent, Machine, NodeView, Outcome, Reason, RunResult, Step, StoreKey, TtlState};
-use quorate_agent::{AgentError, CheckDefinition, ServiceDefinition, Settings, Source};
+use quorate_agent::{AgentError, CheckDefinition, CheckSettings, ServiceDefinition, Settings, Source};
 use quorate_api::{definition, go_json};
 use quorate_state::{Check, CheckStatus, Node, Service};
 
@@ -35,7 +35,7 @@ fn settings() -> Settings {
     Settings {
         node: Node { name: "here".into(), address: "10.0.0.1".into(), ..Node::default() },
         protected: vec!["consul".into(), "serfHealth".into()],
-        enable_local_script_checks: true,
+        checks: CheckSettings { enable_local_scripts: true, ..CheckSettings::default() },
         // Two quick ones and six slow ones.
         commands_max: 8,
         connections_max: 8,
@@ -200,10 +200,10 @@ impl Stage {
         let mut changed = settings();
         for word in words {
             match word.split_once('=').unwrap_or((word, "")) {
-                ("update_interval", ms) => changed.check_update_interval = Duration::from_millis(number(ms)),
-                ("discard", _) => changed.discard_check_output = true,
-                ("scripts", _) => changed.enable_script_checks = true,
-                ("no_scripts", _) => changed.enable_local_script_checks = false,
+                ("update_interval", ms) => changed.checks.update_interval = Duration::from_millis(number(ms)),
+                ("discard", _) => changed.checks.discard_output = true,
+                ("scripts", _) => changed.checks.enable_scripts = true,
+                ("no_scripts", _) => changed.checks.enable_local_scripts = false,
                 ("entries_max", count) => changed.entries_max = number(count) as usize,
                 other => panic!("no such setting: {other:?}"),
             }
