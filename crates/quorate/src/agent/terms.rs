@@ -13,7 +13,6 @@ use quorate_base::metrics::Registry;
 use quorate_http::{Ui, UiFiles};
 use quorate_node::{AclConfig, AgentTokens, Config, ConsensusConfig};
 use quorate_protocol::NodeId;
-use quorate_protocol::codec::FORMAT_NEWEST;
 use quorate_state::Autopilot;
 
 use super::{listening, open_files, registration};
@@ -64,27 +63,16 @@ pub(super) fn node_config(
         Mode::Disk(path) => Some(path.join("acl-bootstrap-reset")),
     };
     Config {
-        id,
         consensus: settings.cluster.is_server.then_some(consensus),
-        name: settings.node.name.clone(),
         datacenter: settings.datacenter.clone(),
-        peers: None,
-        starts_on_standby: false,
-        token_authority: None,
         primary_datacenter: settings.federation.primary.clone(),
-        wan: None,
-        issuing: None,
-        gossip: None,
         registration: registration::of_agent(settings, id),
         autopilot: autopilot(&settings.cluster.autopilot),
-        format_newest: FORMAT_NEWEST,
-        format_automatic_max: quorate_protocol::FORMAT_AUTOMATIC_MAX,
         tombstone_ttl_ms: settings.limits.tombstone_ttl.as_millis() as u64,
         watches_max: PARKED_MAX + KEPT_ANSWERS_MAX,
         account: Account::new(CLIENT_MEMORY_BYTES_MAX, &metrics),
         parked_max: PARKED_MAX,
         cached_answer_bytes_max: KEPT_ANSWER_BYTES_MAX,
-        restore_step_bytes: RESTORE_STEP_BYTES,
         leader_wait_ms: settings.peers.leader_wait.as_millis() as u64,
         read_wait: settings.peers.read_wait,
         request_timeout: settings.peers.request_timeout,
@@ -96,7 +84,7 @@ pub(super) fn node_config(
         default_intention_policy: settings.entries.allows_by_default,
         web: Arc::new(SystemWeb),
         tokens,
-        metrics,
+        ..Config::new(id, settings.node.name.clone(), metrics)
     }
 }
 
@@ -112,9 +100,6 @@ fn autopilot(settings: &AutopilotSettings) -> Autopilot {
         ..Autopilot::default()
     }
 }
-
-/// The size of a restore's steps. It is below every log's command size limit.
-const RESTORE_STEP_BYTES: usize = 512 << 10;
 
 /// The largest command: room for the largest value or transaction that HTTP accepts, in encoded form, and at least an
 /// eighth of a log file of the usual size. The limits of HTTP can be raised up to that while the server runs; beyond,

@@ -73,7 +73,7 @@ pub struct Config {
     /// Roughly how many bytes of answers to cache; 0 for none.
     pub cached_answer_bytes_max: usize,
     /// How many bytes of records go into one proposal of a restore: few enough to let other writes through in between,
-    /// and enough to keep the log's overhead low.
+    /// and enough to keep the log's overhead low. The default is below every log's command size limit.
     pub restore_step_bytes: usize,
     /// How long a read or write waits for a leader before it is refused, in milliseconds; 7 s in Consul. Longer than an
     /// election, and shorter than clients' timeouts.
