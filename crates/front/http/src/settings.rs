@@ -71,6 +71,7 @@ impl Default for Terms {
             discovery_max_stale: Duration::ZERO,
             connections_per_client_max: 200,
             handshake_timeout: Duration::from_secs(5),
+            // The longest path with a few long headers. Go's server allows 1 MiB, but Consul's API never needs that.
             head_bytes_max: 256 << 10,
             response_headers: BTreeMap::new(),
             blocked_paths: Vec::new(),

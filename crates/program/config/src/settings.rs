@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_agent::CheckSettings;
+use quorate_http::Terms;
 
 use super::definition::Definition;
 use super::definitions::Definitions;
@@ -208,7 +209,7 @@ pub(super) fn resolve(
     resolver.warn_of_watches(&definitions, &limits);
     let default_multiplier = if is_dev { 1 } else { 5 };
     let raft_multiplier = resolver.number("performance.raft_multiplier", default_multiplier, 1..=10);
-    let drain = resolver.duration("performance.leave_drain_time", Duration::from_secs(5));
+    let drain = resolver.duration("performance.leave_drain_time", Terms::default().drain_timeout);
     let cluster = resolver.cluster();
     let http_thread = resolver.flag("performance.http_thread").unwrap_or(cluster.has_other_servers());
     let dns = resolver.dns();

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_http::tls::{TlsError, TlsFiles};
-use quorate_http::{Network, Origin};
+use quorate_http::{Network, Origin, Terms};
 
 use super::resolver::{DAY, seconds};
 use super::tls::{Culprits, explained};
@@ -52,9 +52,6 @@ pub struct HttpTimeouts {
     pub idle: Option<Duration>,
 }
 
-/// The largest head of a request unless the configuration says otherwise: the longest path with a few long headers.
-/// Go's server allows 1 MiB, but no request to Consul's API needs that.
-const HEAD_BYTES_DEFAULT: usize = 256 << 10;
 /// What Go's server allows beyond `max_header_bytes`, as room for a buffer.
 const HEAD_SLACK_BYTES: usize = 4 << 10;
 /// The most that `max_header_bytes` may be: each connection can hold that much memory while its head arrives.
@@ -174,7 +171,7 @@ impl Resolver<'_> {
         let given = self.number("http_config.max_header_bytes", 0, i64::MIN..=HEAD_BYTES_LIMIT);
         // As in Go, there is no such setting below 1.
         let given = usize::try_from(given).ok().filter(|bytes| *bytes > 0);
-        given.map_or(HEAD_BYTES_DEFAULT, |bytes| bytes + HEAD_SLACK_BYTES)
+        given.map_or(Terms::default().head_bytes_max, |bytes| bytes + HEAD_SLACK_BYTES)
     }
 
     fn allowed_origins(&self) -> Vec<Origin> {

@@ -7,7 +7,7 @@ use quorate_base::duration::GoDuration;
 
 use super::Resolver;
 use super::audit::AuditFile;
-use super::resolver::hours;
+use super::resolver::{DAY, hours};
 
 /// How the process behaves on its machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -133,10 +133,9 @@ impl Resolver<'_> {
     fn log_file(&self) -> Option<LogFileSettings> {
         let path = self.text("log_file").filter(|path| !path.is_empty())?;
         let path = if path.ends_with('/') { format!("{path}consul.log") } else { path.to_owned() };
-        let day = GoDuration(24 * 3_600 * GoDuration::SECOND.0);
         // Any length will do here: a log of months does no harm.
         let given = self.text("log_rotate_duration").and_then(|text| GoDuration::parse(text).ok());
-        let age_max = given.filter(|age| age.0 > 0).unwrap_or(day);
+        let age_max = given.filter(|age| age.0 > 0).unwrap_or(DAY);
         let bytes_max = self.number("log_rotate_bytes", 0, i64::MIN..=i64::MAX);
         Some(LogFileSettings {
             path: PathBuf::from(path),
