@@ -17,6 +17,12 @@ pub enum Consistency {
 impl Consistency {
     /// Any server answers, however old its state is.
     pub const STALE: Self = Self::Stale(None);
+
+    pub(crate) fn demand_newest(&mut self) {
+        if let Self::Stale(_) = self {
+            *self = Self::Default;
+        }
+    }
 }
 
 /// How fresh an answer is.

@@ -10,7 +10,7 @@
 use std::sync::Arc;
 
 use quorate_consensus::BoxFuture;
-use quorate_protocol::{AclRequest, Ask, Body, Call, Consistency, Refusal, Reply, Request, Scope, Served};
+use quorate_protocol::{Ask, Body, Call, Consistency, Effect, Refusal, Reply, Request, Scope, Served};
 use tokio::time::Instant;
 
 use super::Node;
@@ -72,7 +72,7 @@ impl Node {
                 Ok(Some(primary)) => self.datacenters.forward_to_primary(&primary, request.clone()).await,
                 Ok(None) => {
                     let served = self.choose_server(request.clone(), wait).await;
-                    if may_revoke(&request.body) && matches!(served, Served::Now(Ok(_))) {
+                    if request.body.rules().effect == Effect::MayRevoke && matches!(served, Served::Now(Ok(_))) {
                         // The leader's reply can arrive before the entry, and some decisions go by the local state
                         // alone. The change is committed, even if the leader is lost now.
                         _ = self.datacenters.catch_up(Consistency::Default, wait).await;
@@ -148,9 +148,4 @@ impl Node {
             body => Served::Now(self.dispatch(&request.caller, body, wait).await),
         }
     }
-}
-
-/// Whether a change may take permissions away.
-fn may_revoke(body: &Body) -> bool {
-    matches!(body, Body::Acl(AclRequest::Write(_) | AclRequest::Delete(_)) | Body::Logout | Body::Config(_))
 }

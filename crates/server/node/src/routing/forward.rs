@@ -12,8 +12,7 @@ use futures_util::future::BoxFuture;
 use quorate_base::Host;
 use quorate_consensus::{ProposeError, TransportError};
 use quorate_protocol::{
-    Ask, Body, Consistency, Effect, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry, ServiceCaRequest, Wait,
-    Waiting, message,
+    Ask, Body, Consistency, Effect, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry, Wait, Waiting, message,
 };
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -21,27 +20,6 @@ use super::{
     Delivery, Fault, LATE, LeaderWait, Peers, Router, SendError, Target, Upstream, is_from_lost_server, next_try,
 };
 use crate::routing::calls::stream_kind;
-
-/// Upgrades a stale read to default consistency. A server forwards it only because its own state is too old, and the
-/// receiver's may be older still.
-pub(crate) fn demand_newest(body: &mut Body) {
-    let consistency = match body {
-        Body::Ask(ask) => &mut ask.consistency,
-        Body::Txn(txn) => &mut txn.consistency,
-        Body::ServiceCa(request) => match &mut **request {
-            ServiceCaRequest::Configuration(consistency) => consistency,
-            _ => return,
-        },
-        Body::Save(consistency)
-        | Body::Explain(_, consistency)
-        | Body::Execute(_, consistency)
-        | Body::Inspect(_, consistency) => consistency,
-        _ => return,
-    };
-    if let Consistency::Stale(_) = consistency {
-        *consistency = Consistency::Default;
-    }
-}
 
 /// A request that a different server answers.
 pub(crate) struct Forwarded {
@@ -82,7 +60,7 @@ impl Forwarded {
         let is_stale = matches!(ask.consistency, Consistency::Stale(_));
         let mut reply = self.first_reply().await?;
         if is_stale && matches!(&reply, Some(Reply::Answered(answered)) if answered.answer.index < mark.index) {
-            demand_newest(&mut self.request.body);
+            self.request.body.demand_newest();
             reply = self.first_reply().await?;
         }
         if let Some(Reply::Answered(answered)) = &reply {
@@ -119,7 +97,7 @@ impl Forwarded {
                 Effect::Read if was_lost => {
                     self.router.deadline(started, self.leader_wait).min(started + self.router.read_wait())
                 }
-                Effect::Read | Effect::Idempotent | Effect::Write => self.router.deadline(started, self.leader_wait),
+                _ => self.router.deadline(started, self.leader_wait),
             });
             let sent = match give_up {
                 Some(give_up) => self.send_until(give_up).await,
@@ -383,7 +361,7 @@ mod tests {
             (Consistency::Consistent, Consistency::Consistent),
         ] {
             let mut body = Body::Save(given);
-            demand_newest(&mut body);
+            body.demand_newest();
             assert!(matches!(body, Body::Save(consistency) if consistency == sent), "{given:?}");
         }
     }

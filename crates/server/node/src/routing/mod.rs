@@ -26,7 +26,7 @@ use quorate_protocol::{Body, Call, Freshness, ReadError, Refusal, Reply, Request
 use quorate_state::Format;
 use tokio::time::Instant;
 
-pub(crate) use self::forward::{decode, demand_newest};
+pub(crate) use self::forward::decode;
 pub(crate) use self::marks::Marks;
 pub use self::peers::{Fault, Peers};
 pub(crate) use self::sharing::SharedQueries;

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::leadership::leader_of;
 use super::shown::Shown;
 use super::{LeadershipWatch, Replicated};
-use crate::routing::{LOST_AFTER, Marks, Route, Target, demand_newest};
+use crate::routing::{LOST_AFTER, Marks, Route, Target};
 use crate::store::Store;
 
 pub(super) struct ToLeader {
@@ -57,7 +57,8 @@ impl Route for ToLeader {
     }
 
     fn prepare(&self, request: &mut Request) -> Result<(), Refusal> {
-        demand_newest(&mut request.body);
+        // A stale read is forwarded only because this server's state is too old. The receiver's may be older still.
+        request.body.demand_newest();
         Ok(())
     }
 

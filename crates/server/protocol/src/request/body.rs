@@ -39,6 +39,7 @@ requests! {
         Txn(txn: Txn) => {
             tag: 2,
             call: txn -> TxnAnswer = Reply::Txn(answer) => answer,
+            consistency: txn.consistency,
             rules: match txn.writes {
                 true => Rules::new(Write, WriteRate, Data, Leader, Need::Txn(txn)),
                 false => Rules::new(Idempotent, ReadRate, Data, Server(txn.consistency), Need::Txn(txn)),
@@ -48,6 +49,7 @@ requests! {
         Ask(ask: Ask) => {
             tag: 3,
             call: ask -> Answered = Reply::Answered(answered) => answered,
+            consistency: ask.consistency,
             rules: Rules::new(Read, ask.limit(), ask.scope(), Server(ask.consistency), Need::Query(&ask.query)),
         }
         /// Gives a session its full time to live again. The reply is the session, if there is one.
@@ -75,6 +77,7 @@ requests! {
         Save(consistency: Consistency) => {
             tag: 7,
             call: save -> Archive = Reply::Archive(archive) => archive,
+            consistency: consistency,
             rules: Rules::new(Idempotent, Unlimited, Data, Server(*consistency), Need::ACL_WRITE),
         }
         /// The leader and the membership.
@@ -124,6 +127,7 @@ requests! {
         Explain(name: Box<str>, consistency: Consistency) => {
             tag: 16 since 4,
             call: explain -> Answered = Reply::Answered(answered) => answered,
+            consistency: consistency,
             rules: Rules::new(Read, ReadRate, Data, Server(*consistency), Need::CheckedLater),
         }
         /// Runs a prepared query, whose own token may stand in for the caller's. The answer is
@@ -131,6 +135,7 @@ requests! {
         Execute(execute: Box<Execute>, consistency: Consistency) => {
             tag: 17 since 4,
             call: execute -> Answered = Reply::Answered(answered) => answered,
+            consistency: consistency,
             rules: Rules::new(Read, ReadRate, Data, Nobody, Need::CheckedLater),
         }
         /// A request to the agent's own gossip pool.
@@ -150,8 +155,9 @@ requests! {
             tag: 18 since 5,
             call: change_acl -> Option<AclEntry> = Reply::Acl(entry) => entry,
             rules: {
+                let effect = if let AclRequest::Write(_) | AclRequest::Delete(_) = request { MayRevoke } else { Write };
                 let checked_by = if let AclRequest::Bootstrap(_) = request { Nobody } else { Leader };
-                Rules::new(Write, WriteRate, Global, checked_by, Need::ACL_WRITE)
+                Rules::new(effect, WriteRate, Global, checked_by, Need::ACL_WRITE)
             },
         }
         /// The rules of the caller's own token. Client agents ask servers.
@@ -170,7 +176,7 @@ requests! {
         Logout => {
             tag: 31 since 5,
             call: log_out -> () = Reply::Done => (),
-            rules: Rules::new(Write, WriteRate, Global, Nobody, Need::Nothing),
+            rules: Rules::new(MayRevoke, WriteRate, Global, Nobody, Need::Nothing),
         }
         /// A message from a server to the leader's failover controller.
         Control(message: Bytes) => {
@@ -188,6 +194,7 @@ requests! {
         Inspect(inspect: Box<Inspect>, consistency: Consistency) => {
             tag: 22 since 8,
             call: inspect -> (Inspected, Freshness) = Reply::Inspected(found, freshness) => (*found, freshness),
+            consistency: consistency,
             rules: match &**inspect {
                 // Somebody whose token has expired must still find the way to log in.
                 Inspect::LoginMethods => Rules::new(Read, ReadRate, Data, Nobody, Need::Nothing),
@@ -214,13 +221,14 @@ requests! {
         #[from(ServiceCaRequest)]
         ServiceCa(request: Box<ServiceCaRequest>) => {
             tag: 24 since 9,
+            consistency: request,
             rules: request.rules(),
         }
         /// Changes a config entry or an intention, in the primary datacenter. The permission depends on the entry.
         Config(request: Box<ConfigRequest>) => {
             tag: 25 since 9,
             call: configure -> Configured = Reply::Configured(outcome) => outcome,
-            rules: Rules::new(Write, WriteRate, Global, Leader, Need::CheckedLater),
+            rules: Rules::new(MayRevoke, WriteRate, Global, Leader, Need::CheckedLater),
         }
     }
 }
@@ -301,7 +309,7 @@ impl Ask {
 impl Body {
     /// Whether it matters if the request is carried out twice.
     pub fn is_write(&self) -> bool {
-        self.rules().effect == super::Effect::Write
+        matches!(self.rules().effect, super::Effect::Write | super::Effect::MayRevoke)
     }
 }
 

@@ -39,6 +39,8 @@ pub enum Effect {
     Idempotent,
     /// It may take effect twice, so it is retried only if it definitely was not applied.
     Write,
+    /// A write of [`Scope::Global`] that may take permissions away. A server applies it before it passes on the reply.
+    MayRevoke,
 }
 
 /// A class of a server's rate limits.

@@ -17,6 +17,7 @@ requests! {
         Configuration(consistency: Consistency) => {
             tag: 1,
             call: ca_configuration -> ServiceCaConfig = ServiceCaReply::Configuration(config) in ServiceCa => config,
+            consistency: consistency,
             rules: Rules::new(Read, Unlimited, Data, Server(*consistency), Need::OPERATOR_WRITE),
         }
         /// Replaces the configuration.

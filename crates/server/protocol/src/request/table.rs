@@ -14,6 +14,7 @@
 ///   was added later names its first format: `tag: 25 since 9`. An enum that is never sent has no tags.
 /// - `call` becomes a function in [`calls`](crate::calls), which takes the variant's fields. It names the type of the
 ///   reply, and where that is found in a [`Reply`]. For a boxed reply, write `PATTERN in VARIANT`.
+/// - `consistency` is the field that lets a read be stale, or the inner request that has it.
 /// - `rules` are the request's [`Rules`](super::Rules). They see its fields by reference.
 macro_rules! requests {
     (
@@ -26,6 +27,7 @@ macro_rules! requests {
             => {
                 $(tag: $tag:literal $(since $since:literal)?,)?
                 $(call: $call:ident -> $reply:ty = $pattern:pat $(in $outer:ident)? => $value:expr,)?
+                $(consistency: $consistency:expr,)?
                 rules: $rules:expr,
             }
         )+}
@@ -36,15 +38,22 @@ macro_rules! requests {
             $variant $(( $($part_type),+ ))? $({ $($(#[$field_doc])* $field: $field_type),+ })?,
         )+}
 
+        #[allow(unused_variables, reason = "most entries don't depend on the fields")]
         impl $name {
             /// How the request is admitted, limited and retried.
-            #[allow(unused_variables, reason = "most rules don't depend on the fields")]
             #[inline]
             pub fn rules(&self) -> $crate::Rules<'_> {
                 #[allow(unused_imports, reason = "each table uses some of them")]
                 use $crate::{CheckedBy::*, Effect::*, Limit::*, Need, Rules, Scope::*};
                 match self {
                     $(Self::$variant $(( $($part),+ ))? $({ $($field),+ })? => $rules,)+
+                }
+            }
+
+            /// Upgrades a stale read to default consistency.
+            pub fn demand_newest(&mut self) {
+                match self {
+                    $(Self::$variant $(( $($part),+ ))? $({ $($field),+ })? => { $($consistency.demand_newest();)? })+
                 }
             }
         }
