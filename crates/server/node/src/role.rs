@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use quorate_protocol::{Consistency, Freshness, ProposeError, ReadError};
-use quorate_state::{Operation, Response};
+use quorate_state::Operation;
 
 use crate::client::Client;
 use crate::routing::{LeaderWait, Router};
-use crate::server::{Leading, Server};
+use crate::server::{Committed, Leading, Server};
 
 /// See the module's description.
 #[derive(Clone)]
@@ -72,7 +72,7 @@ impl Role {
         operation: &Operation,
         term: Option<u64>,
         wait: LeaderWait,
-    ) -> Result<Response, ProposeError> {
+    ) -> Result<Committed, ProposeError> {
         match self {
             Self::Server(server) => server.commit(operation, term, wait).await,
             Self::Client(client) => Err(client.not_leader(wait).await),

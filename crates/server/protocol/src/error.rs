@@ -186,6 +186,12 @@ impl From<NeedsNewerFormat> for Refusal {
     }
 }
 
+impl From<quorate_state::Refusal> for Refusal {
+    fn from(refusal: quorate_state::Refusal) -> Self {
+        if refusal == quorate_state::Refusal::NotPrimary { Self::NotPrimary } else { Self::Other(refusal.to_string()) }
+    }
+}
+
 impl From<TooManyWatches> for Refusal {
     fn from(error: TooManyWatches) -> Self {
         Self::NotRead(error.into())

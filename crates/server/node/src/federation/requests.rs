@@ -86,9 +86,8 @@ impl Datacenters {
                 FederationReply::IsRevoked(self.store.published().is_revoked(token)).into()
             }
             FederationRequest::Revoke(tokens) => {
-                server
-                    .commit(&Operation::Federation(FederationOperation::Revoke(tokens.clone()).into()), None, wait)
-                    .await?;
+                let operation = Operation::Federation(FederationOperation::Revoke(tokens.clone()).into());
+                _ = server.commit(&operation, None, wait).await?;
                 Reply::Done
             }
             FederationRequest::Amend(amendment) => self.amend(caller, amendment, wait).await.map(|()| Reply::Done)?,

@@ -2,8 +2,8 @@
 
 use quorate_consensus::{Command as Proposal, Role};
 use quorate_protocol::codec::NeedsNewerFormat;
-use quorate_protocol::{ProposeError, ReadError, codec};
-use quorate_state::{Command, Operation, Refusal, Response};
+use quorate_protocol::{ProposeError, ReadError, Refusal, codec};
+use quorate_state::{Command, Operation, Refusal as StateRefusal, Response};
 use tokio::time::Instant;
 
 use super::leadership::leader_of;
@@ -18,7 +18,9 @@ pub(crate) struct Timestamp {
 }
 
 /// The state's response, unless the active format can't express the operation.
-type Committed = Result<Response, NeedsNewerFormat>;
+pub(crate) type Committed = Result<Response, Refusal>;
+/// Like [`Committed`], but the format that is needed may still be activated.
+type Attempt = Result<Response, NeedsNewerFormat>;
 
 /// A server that has just confirmed that it leads.
 #[derive(Clone, Copy)]
@@ -29,7 +31,7 @@ pub(crate) struct Leading<'a> {
 
 impl Leading<'_> {
     /// See [`Server::commit`]. Leadership may have passed to a different server by now; then the error says so.
-    pub(crate) async fn commit(self, operation: &Operation) -> Result<Response, ProposeError> {
+    pub(crate) async fn commit(self, operation: &Operation) -> Result<Committed, ProposeError> {
         self.server.commit(operation, None, self.wait).await
     }
 }
@@ -48,23 +50,23 @@ impl Server {
         operation: &Operation,
         term: Option<u64>,
         wait: LeaderWait,
-    ) -> Result<Response, ProposeError> {
+    ) -> Result<Committed, ProposeError> {
         let automatic_max = self.local.format_automatic_max;
         // Boxed, so that the usual write doesn't pay for the size of these.
         if let Operation::ActivateFormat(format) = *operation
             && format > automatic_max
         {
             return match Box::pin(self.finalize(format, "an operator asked for it", wait)).await {
-                Ok(()) => Ok(Response::Done),
+                Ok(()) => Ok(Ok(Response::Done)),
                 Err(NotActivated::NotCommitted(error)) => Err(error),
-                Err(error) => Ok(refused(error)),
+                Err(error) => Ok(Ok(refused(error))),
             };
         }
         match self.commit_in_active_format(operation, term, wait).await? {
             Err(lack) if lack.needed > automatic_max && term.is_none() => {
                 Box::pin(self.finalize_and_commit(operation, lack, wait)).await
             }
-            committed => Ok(committed.unwrap_or_else(refused)),
+            committed => Ok(committed.map_err(Refusal::from)),
         }
     }
 
@@ -73,11 +75,11 @@ impl Server {
         operation: &Operation,
         lack: NeedsNewerFormat,
         wait: LeaderWait,
-    ) -> Result<Response, ProposeError> {
+    ) -> Result<Committed, ProposeError> {
         match self.finalize(lack.needed, "a write needs it", wait).await {
-            Ok(()) => Ok(self.commit_in_active_format(operation, None, wait).await?.unwrap_or_else(refused)),
+            Ok(()) => Ok(self.commit_in_active_format(operation, None, wait).await?.map_err(Refusal::from)),
             Err(NotActivated::NotCommitted(error)) => Err(error),
-            Err(error) => Ok(refused(format!("{lack}: {error}"))),
+            Err(error) => Ok(Err(Refusal::NeedsNewerFormat(format!("{lack}: {error}")))),
         }
     }
 
@@ -87,7 +89,7 @@ impl Server {
         operation: &Operation,
         term: Option<u64>,
         wait: LeaderWait,
-    ) -> Result<Committed, ProposeError> {
+    ) -> Result<Attempt, ProposeError> {
         let metrics = &self.store.metrics;
         metrics.proposals.increment();
         let started = Instant::now();
@@ -105,7 +107,7 @@ impl Server {
         Ok(response)
     }
 
-    async fn propose_once(&self, operation: &Operation, term: Option<u64>) -> Result<Committed, ProposeError> {
+    async fn propose_once(&self, operation: &Operation, term: Option<u64>) -> Result<Attempt, ProposeError> {
         let Timestamp { term: stamped_in, now_ms } = self.timestamp()?;
         // To the sender, fenced servers are like those without a leader: nothing was written, and it may try again.
         if self.store.is_migrating() && self.store.published().is_fenced_against(operation) {
@@ -122,7 +124,7 @@ impl Server {
             Err(ProposeError::NotLeader { leader: Some((id, _)) }) if id == self.local.id && term.is_none() => {
                 Err(ProposeError::NotLeader { leader: None })
             }
-            Ok(applied) if matches!(applied.response, Response::Refused(Refusal::Fenced)) => {
+            Ok(applied) if matches!(applied.response, Response::Refused(StateRefusal::Fenced)) => {
                 Err(ProposeError::NotLeader { leader: None })
             }
             applied => Ok(Ok(applied?.response)),
@@ -158,6 +160,7 @@ impl Server {
     }
 }
 
-fn refused(reason: impl std::fmt::Display) -> Response {
-    Response::Refused(Refusal::Invalid(reason.to_string()))
+/// For callers that expect the state's response in any case.
+pub(crate) fn refused(reason: impl std::fmt::Display) -> Response {
+    Response::Refused(StateRefusal::Invalid(reason.to_string()))
 }

@@ -17,6 +17,7 @@ use crate::acl::Acl;
 use crate::local::workers::Workers;
 use crate::role::Role;
 use crate::routing::LeaderWait;
+use crate::server::refused;
 use crate::store::Store;
 
 /// Carries out writes that were admitted. Unless this node leads, they are refused, and the error names the node to
@@ -38,7 +39,7 @@ impl Writes {
         validate::operation(&proposal.operation).map_err(Refusal::Other)?;
         match self.acl.without_effect(permissions, &proposal.operation, wait).await? {
             Some(response) => Ok(response),
-            None => Ok(self.role.commit(&proposal.operation, proposal.term, wait).await?),
+            None => Ok(self.role.commit(&proposal.operation, proposal.term, wait).await?.unwrap_or_else(refused)),
         }
     }
 
@@ -79,7 +80,7 @@ impl Writes {
                 return Ok(TxnAnswer::new(Err(errors), None));
             }
         }
-        match self.role.commit(&txn.to_operation(), None, wait).await? {
+        match self.role.commit(&txn.to_operation(), None, wait).await?? {
             Response::Txn(outcome) => Ok(TxnAnswer::new(outcome, None)),
             Response::Refused(refusal) => Err(refusal.into()),
             other => Err(unexpected(&other)),

@@ -33,13 +33,6 @@ impl Refusal {
     }
 }
 
-/// The state's own reasons are text, too.
-impl From<StateRefusal> for Refusal {
-    fn from(refusal: StateRefusal) -> Self {
-        Self::from_text(refusal.to_string())
-    }
-}
-
 impl Denial {
     /// The denial that another node, or a Consul server, has sent as text.
     pub fn from_text(text: String) -> Self {

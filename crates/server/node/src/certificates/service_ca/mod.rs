@@ -187,7 +187,7 @@ impl ServiceIssuer {
         }
         let signer = |ca: &ServiceCa| active_root(&ca.roots).map(|root| (root.id.clone(), root.signing_key_id.clone()));
         let new_signer = signer(&new).filter(|_| signer(&new) != signer(old));
-        match self.role.commit(&Operation::SetServiceCa(Box::new(new)), term, wait).await? {
+        match self.role.commit(&Operation::SetServiceCa(Box::new(new)), term, wait).await?? {
             Response::Flag(true) => {}
             Response::Refused(refusal) => return Err(refusal.into()),
             _ => return Err(Refusal::Other("the CA was changed at the same time; try again".to_owned())),

@@ -34,7 +34,7 @@ use super::LeaderState;
 use crate::acl::Acl;
 use crate::local::Local;
 use crate::reads::Parked;
-use crate::server::Server;
+use crate::server::{Server, refused};
 use crate::store::Store;
 use crate::store::watch::Watch;
 
@@ -84,7 +84,8 @@ impl Leader {
 
     /// Commits an operation in this term, or not at all.
     pub async fn propose(&self, operation: &Operation) -> Result<Response, ProposeError> {
-        self.server.commit(operation, Some(self.term), self.server.router.timeouts().leader_wait).await
+        let wait = self.server.router.timeouts().leader_wait;
+        Ok(self.server.commit(operation, Some(self.term), wait).await?.unwrap_or_else(refused))
     }
 
     /// Proposes an operation, and records how long that takes.
