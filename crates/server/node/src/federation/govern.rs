@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_protocol::{ACLS_TAG, Amendment, Caller, FederationRequest, LinkState, Refusal, Request, unexpected};
+use quorate_protocol::{ACLS_TAG, Amendment, Caller, LinkState, Refusal, calls, unexpected};
 use quorate_state::{FORMAT_OF_MESH, Federation, Feed, OwnedPrefix, Response, Topic};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -88,9 +88,8 @@ impl Datacenters {
         {
             return Err(Refusal::NotPrimary);
         }
-        let request =
-            Request::by(self.acl.for_remote(caller.clone()), FederationRequest::Amend(amendment.clone()).into());
-        link.ask(request.to(&old.primary)).await.map_err(|refusal| match refusal {
+        let amend = calls::amend(amendment.clone()).by(self.acl.for_remote(caller.clone())).to(&old.primary);
+        amend.via(|request| link.ask(request)).await.map_err(|refusal| match refusal {
             Refusal::Remote(reason) => {
                 Refusal::Remote(format!("{reason}; if the primary is lost for good, use promote -force"))
             }

@@ -4,11 +4,10 @@ use std::sync::Weak;
 use std::time::Duration;
 
 use quorate_gossip::Gossip;
-use quorate_protocol::{Body, Caller, Proposal, Request};
+use quorate_protocol::{Caller, calls};
 use quorate_state::{Format, NodeCoordinate};
 use tokio::time::sleep;
 
-use crate::acl::AgentToken;
 use crate::membership::pool::CoordinateConfig;
 use crate::node::Node;
 
@@ -25,8 +24,7 @@ pub(crate) async fn report(there: Weak<Node>, config: CoordinateConfig) {
         let Some(node) = there.upgrade() else { return };
         let coordinate = node.pool.gossip.as_ref().map(Gossip::coordinate).unwrap_or_default();
         let report = NodeCoordinate { node: node.local.name().to_owned(), coordinate, ..NodeCoordinate::default() };
-        let request = Request::by(node.acl.tokens.for_use(AgentToken::Agent), Body::ReportCoordinate(report));
-        if let Err(error) = node.serve(request, node.leader_wait()).await.reply().await {
+        if let Err(error) = node.call(calls::report_coordinate(report).by(node.acl.agent_caller())).await {
             tracing::debug!(%error, "this node's network coordinate could not be reported");
         }
     }
@@ -42,8 +40,7 @@ pub(crate) async fn write(node: Weak<Node>, config: CoordinateConfig) {
             continue;
         }
         for operation in node.pool.reports.take(&state, &config) {
-            let request = Request::by(Caller::itself(), Body::Propose(Proposal { operation, term: None }));
-            if let Err(error) = node.serve(request, node.leader_wait()).await.reply().await {
+            if let Err(error) = node.call(calls::commit(operation).by(Caller::itself())).await {
                 tracing::debug!(%error, "network coordinates could not be written; the nodes will send new ones");
                 break;
             }
