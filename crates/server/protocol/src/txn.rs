@@ -4,9 +4,7 @@
 //! something that every verb needs, or name a verb that doesn't exist. Which of several errors the client gets to see
 //! depends on the state, so all of them travel with the transaction.
 
-use quorate_state::{
-    CatalogVerb, KeyVerb, Operation, State, TXN_ANSWER_BYTES_MAX, TxnError, TxnOperation, TxnResult, ValueShown,
-};
+use quorate_state::{CatalogVerb, KeyVerb, State, TXN_ANSWER_BYTES_MAX, TxnError, TxnOperation, TxnResult, ValueShown};
 
 use crate::freshness::{Consistency, Freshness};
 use crate::permissions::{AclFilter, Permissions};
@@ -113,11 +111,6 @@ impl Txn {
     /// Whether all steps of the client's list are valid.
     pub fn is_understood(&self) -> bool {
         self.incomplete.is_empty() && self.unknown_verbs.is_empty()
-    }
-
-    /// The operation for the log.
-    pub fn to_operation(&self) -> Operation {
-        Operation::Txn(self.operations.clone())
     }
 
     /// Whether a step reads a whole tree or an entry of the catalog, which may be large.

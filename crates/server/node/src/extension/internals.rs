@@ -125,7 +125,7 @@ impl<'a> Internals<'a> {
 
     /// Streams an archive of a server's state, leaving out the membership checks of these nodes.
     pub fn save_without(self, unchecked: BTreeSet<String>) -> Result<mpsc::Receiver<Bytes>, ReadError> {
-        Ok(self.node().role.require_server()?.save_archive_without(unchecked))
+        Ok(self.node().role.require_server()?.save_archive(unchecked))
     }
 
     /// Compiles the rules of a token, unless the same ones were compiled before.

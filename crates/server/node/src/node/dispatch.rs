@@ -32,7 +32,7 @@ impl Node {
                 let server = self.role.require_server()?;
                 let freshness = server.ready(*consistency, wait).await?;
                 let index = self.store.published().index().max(1);
-                Reply::Archive(Archive { index, freshness, pieces: server.save_archive() })
+                Reply::Archive(Archive { index, freshness, pieces: server.save_archive([].into()) })
             }
             Body::Status(StatusFreshness::Local) => Reply::Status(Box::new(self.status())),
             Body::Status(StatusFreshness::After(consistency)) => {

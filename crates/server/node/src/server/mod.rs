@@ -125,12 +125,8 @@ impl Server {
     }
 
     /// The state as an archive, in pieces. It is a point-in-time copy; writes continue meanwhile.
-    pub(crate) fn save_archive(&self) -> mpsc::Receiver<Bytes> {
-        self.save_archive_without(BTreeSet::new())
-    }
-
-    /// Streams an archive of the state, leaving out the membership checks of these nodes.
-    pub(crate) fn save_archive_without(&self, unchecked: BTreeSet<String>) -> mpsc::Receiver<Bytes> {
+    /// The membership checks of the `unchecked` nodes are left out.
+    pub(crate) fn save_archive(&self, unchecked: BTreeSet<String>) -> mpsc::Receiver<Bytes> {
         let origin = Origin {
             datacenter: self.local.datacenter.clone(),
             cluster: self.local.cluster.get().and_then(|id| *id.borrow()),

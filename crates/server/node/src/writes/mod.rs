@@ -11,7 +11,7 @@ pub(crate) mod config_entries;
 use std::sync::Arc;
 
 use quorate_protocol::{Consistency, Permissions, Proposal, Refusal, Txn, TxnAnswer, unexpected, validate};
-use quorate_state::{Response, Session, SessionId};
+use quorate_state::{Operation, Response, Session, SessionId};
 
 use crate::acl::Acl;
 use crate::local::workers::Workers;
@@ -80,7 +80,7 @@ impl Writes {
                 return Ok(TxnAnswer::new(Err(errors), None));
             }
         }
-        match self.role.commit(&txn.to_operation(), None, wait).await?? {
+        match self.role.commit(&Operation::Txn(txn.operations.clone()), None, wait).await?? {
             Response::Txn(outcome) => Ok(TxnAnswer::new(outcome, None)),
             Response::Refused(refusal) => Err(refusal.into()),
             other => Err(unexpected(&other)),
