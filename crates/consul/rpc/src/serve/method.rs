@@ -45,9 +45,10 @@ pub(crate) use methods;
 impl Method {
     /// Refuses arguments of which the handler would ignore a part.
     pub(super) fn check(&self, arguments: &Value<'_>) -> Result<(), Refusal> {
+        let is_known = |name: &[u8]| self.fields.iter().chain(&COMMON_FIELDS).any(|it| it.as_bytes() == name);
         match arguments {
             // Some structs encode themselves, as bytes.
-            Value::Map(_) | Value::Bytes(_) | Value::Nil => refuse_others(arguments, &[self.fields, &COMMON_FIELDS]),
+            Value::Map(_) | Value::Bytes(_) | Value::Nil => only_known(arguments, &is_known),
             _ => Err(Refusal::Other(format!("the arguments of {} must be a struct", self.name))),
         }
     }
@@ -55,7 +56,7 @@ impl Method {
 
 /// Refuses a struct in which any other field is set.
 pub(crate) fn only_fields(of: &Value<'_>, known: &[&str]) -> Result<(), Refusal> {
-    refuse_others(of, &[known])
+    only_known(of, &|name| known.iter().any(|it| it.as_bytes() == name))
 }
 
 /// A copy of a struct in which one field has this value.
@@ -64,8 +65,8 @@ pub(crate) fn with_field<'a>(of: &Value<'a>, name: &'static str, value: Value<'a
     Value::Map(others.chain([(name.as_bytes(), value)]).map(|(key, value)| (Value::Bytes(key), value)).collect())
 }
 
-fn refuse_others(of: &Value<'_>, known: &[&[&str]]) -> Result<(), Refusal> {
-    let is_known = |name: &[u8]| known.iter().copied().flatten().any(|known| known.as_bytes() == name);
+/// Refuses a struct in which an unknown field is set.
+pub(crate) fn only_known(of: &Value<'_>, is_known: &dyn Fn(&[u8]) -> bool) -> Result<(), Refusal> {
     let Some((name, _)) = of.fields().find(|(name, value)| is_set(value) && !is_known(name)) else { return Ok(()) };
     let name = String::from_utf8_lossy(name);
     Err(Refusal::Other(format!("Quorate's servers do not support the field {name:?} in this request")))

@@ -7,21 +7,10 @@ use quorate_state::{Check, Deregistration, Operation, Registration, Service};
 
 use super::arguments::names_peer;
 use super::results::done;
+use crate::protobuf::has_field;
 use crate::serve::context::{Context, Outcome, Output};
-use crate::serve::method::only_fields;
-
-/// Only the agent itself needs `LocallyRegisteredAsSidecar`.
-#[rustfmt::skip]
-const SERVICE_FIELDS: &[&str] = &[
-    "Kind", "ID", "Service", "Tags", "Address", "TaggedAddresses", "Meta", "Port", "SocketPath", "Weights",
-    "EnableTagOverride", "Proxy", "Connect", "LocallyRegisteredAsSidecar", "CreateIndex", "ModifyIndex",
-];
-
-#[rustfmt::skip]
-const CHECK_FIELDS: &[&str] = &[
-    "Node", "CheckID", "Name", "Status", "Notes", "Output", "ServiceID", "ServiceName", "ServiceTags", "Type",
-    "Interval", "Timeout", "ExposedPort", "Definition", "CreateIndex", "ModifyIndex",
-];
+use crate::serve::method::only_known;
+use crate::serve::schema;
 
 pub(super) async fn register(context: &Context, arguments: &Value<'_>) -> Outcome {
     let operation = Operation::Register(Box::new(registration(arguments)?));
@@ -49,13 +38,14 @@ fn registration(arguments: &Value<'_>) -> Result<Registration, Refusal> {
 }
 
 pub(super) fn service(node: &str, entry: &Value<'_>) -> Result<Service, Refusal> {
-    only_fields(entry, SERVICE_FIELDS)?;
+    // Only the agent itself needs `LocallyRegisteredAsSidecar`.
+    only_known(entry, &|name| has_field(schema::SERVICE, name) || name == b"LocallyRegisteredAsSidecar")?;
     Ok(Service { node: node.to_owned(), ..read_service(entry) })
 }
 
 /// The state copies a service's tags to its checks. A node's check must not be listed under any service.
 pub(super) fn check(entry: &Value<'_>) -> Result<Check, Refusal> {
-    only_fields(entry, CHECK_FIELDS)?;
+    only_known(entry, &|name| has_field(schema::CHECK, name))?;
     let mut check = Check { service_tags: [].into(), ..read_check(entry) };
     if check.service_id.is_empty() {
         check.service_name.clear();

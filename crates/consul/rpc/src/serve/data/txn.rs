@@ -9,15 +9,13 @@ use super::arguments::refuse_many;
 use super::results::{self, list};
 use super::{keys, registration};
 use crate::fields::Fields;
+use crate::protobuf::has_field;
 use crate::serve::context::{Context, Outcome, Output, query_meta};
-use crate::serve::entries;
-use crate::serve::method::only_fields;
+use crate::serve::method::{only_fields, only_known};
+use crate::serve::{entries, schema};
 
 /// No agent of Consul sends more than 128. One of ours may be set to more, and reach us through Consul's servers.
 const STEPS_MAX: usize = 4_096;
-
-const NODE_FIELDS: &[&str] =
-    &["ID", "Node", "Address", "Datacenter", "TaggedAddresses", "Meta", "CreateIndex", "ModifyIndex"];
 
 type Step = Result<TxnOperation, InvalidStep>;
 
@@ -80,7 +78,7 @@ fn step(family: &str, verb: &str, wanted: &Value<'_>) -> Result<Step, Refusal> {
             keys::operation(verb, entry).map(TxnOperation::Key)
         }
         "Node" => {
-            only_fields(entry, NODE_FIELDS)?;
+            only_known(entry, &|name| has_field(schema::NODE, name))?;
             validate::node_step(verb, read_node(entry))
         }
         "Service" => {

@@ -7,9 +7,8 @@ use quorate_protocol::Instance;
 use quorate_state::Index;
 use serde_json::{Value as Json, json};
 
-use super::schema;
 use crate::protobuf::{self, put_bytes, put_number};
-use crate::serve::entries;
+use crate::serve::{entries, schema};
 
 /// The longest batch of several events. Agents refuse a message of more than 4 MiB.
 const BATCH_BYTES_MAX: usize = 3 << 20;

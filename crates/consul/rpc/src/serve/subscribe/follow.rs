@@ -16,11 +16,11 @@ use tokio::time::{Instant, sleep};
 
 use super::events::Events;
 use super::grpc::{Exchange, Status};
-use super::schema;
 use crate::protobuf;
 use crate::serve::context::Context;
 use crate::serve::peer::ConsulPeer;
 use crate::serve::refusal::is_not_taken;
+use crate::serve::schema;
 
 const METHOD: &str = "/subscribe.StateChangeSubscription/Subscribe";
 /// How the methods of cluster peering begin, and their error. The web UI looks for its last words.

@@ -5,13 +5,12 @@
 //! connection      HTTP/2: accepts streams, and ends when the agent should use a different server
 //! follow          one subscription: what is asked, and how it ends
 //! grpc            one stream: its request, its messages and its status
-//! events  schema  the difference between two answers as protobuf; pure
+//! events          the difference between two answers as protobuf; pure
 //! ```
 
 mod connection;
 mod events;
 mod follow;
 mod grpc;
-mod schema;
 
 pub(super) use self::connection::serve;

@@ -1,4 +1,6 @@
 //! The messages of a subscription, by the numbers that Consul 1.13 gives their fields.
+//!
+//! The nodes, services and checks here also say which fields a registration or a transaction may set.
 
 use crate::protobuf::Schema;
 use crate::protobuf::Type::{Duration, Embedded, Flag, Map, Message, Number, Repeated, Struct, Text, Wrapped};
@@ -33,7 +35,7 @@ const INSTANCE: Schema =
 
 const STAMP: Schema = &[(1, "CreateIndex", Number), (2, "ModifyIndex", Number)];
 
-const NODE: Schema = &[
+pub(super) const NODE: Schema = &[
     (1, "ID", Text),
     (2, "Node", Text),
     (3, "Address", Text),
@@ -43,7 +45,7 @@ const NODE: Schema = &[
     (7, "RaftIndex", Embedded(STAMP)),
 ];
 
-const SERVICE: Schema = &[
+pub(super) const SERVICE: Schema = &[
     (1, "Kind", Text),
     (2, "ID", Text),
     (3, "Service", Text),
@@ -98,7 +100,7 @@ const EXPOSED_PATH: Schema = &[
     (5, "ParsedFromCheck", Flag),
 ];
 
-const CHECK: Schema = &[
+pub(super) const CHECK: Schema = &[
     (1, "Node", Text),
     (2, "CheckID", Text),
     (3, "Name", Text),
