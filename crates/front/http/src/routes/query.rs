@@ -58,7 +58,7 @@ async fn write(call: &Call, operation: Operation) -> Result<(), Refused> {
     super::done(super::propose(call, operation).await?)
 }
 
-/// The query that a client sent, unless it is invalid. The state doesn't look into templates, so they are tried here.
+/// The query that a client sent, unless it is invalid.
 async fn checked(call: &Call, sent: api::PreparedQuery, id: Uuid) -> Result<Box<PreparedQuery>, Refused> {
     let session = parse_id(&sent.session).and_then(SessionId::new);
     if session.is_none() && !sent.session.is_empty() {
@@ -66,13 +66,7 @@ async fn checked(call: &Call, sent: api::PreparedQuery, id: Uuid) -> Result<Box<
     }
     let query = Box::new(prepared::stored(sent, id, session));
     validate_query(&query).map_err(Refused::internal)?;
-    if !query.is_template() {
-        return Ok(query);
-    }
-    let node = call.server.node.clone();
-    let tried =
-        call.server.node.workers().run(move || node.reads().templates().check_new(&query).map(|()| query)).await?;
-    tried.map_err(|reason| Refused::internal(format!("raft apply failed: failed compiling template: {reason}")))
+    Ok(call.server.node.reads().try_template(query).await?)
 }
 
 pub(super) async fn explain(call: Call) -> Result<Outcome, Refused> {

@@ -53,11 +53,6 @@ pub struct Reads {
 }
 
 impl Reads {
-    /// Checks and fills in the templates of prepared queries.
-    pub fn templates(&self) -> &Templates {
-        &self.templates
-    }
-
     pub(crate) fn new(
         (local, store, workers): (Arc<Local>, Arc<Store>, Arc<Workers>),
         role: Role,

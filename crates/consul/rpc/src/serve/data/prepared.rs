@@ -76,8 +76,8 @@ pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
         _ => id(field(sent, "ID"))?,
     };
     let operation = match &*verb {
-        "create" => Operation::QueryCreate(with_template_tried(context, read(sent, id)?).await?),
-        "update" => Operation::QueryUpdate(with_template_tried(context, read(sent, id)?).await?),
+        "create" => Operation::QueryCreate(context.node().reads().try_template(read(sent, id)?).await?),
+        "update" => Operation::QueryUpdate(context.node().reads().try_template(read(sent, id)?).await?),
         "delete" => Operation::QueryDelete(id),
         other => return Err(Refusal::Other(format!("Unknown prepared query operation: {other}"))),
     };
@@ -105,15 +105,4 @@ fn read(sent: &Value<'_>, id: Uuid) -> Result<Box<PreparedQuery>, Refusal> {
         query.ok_or_else(|| Refusal::Other(format!("raft apply failed: {}", StateRefusal::InvalidSession(session))))?;
     validate_query(&query).map_err(Refusal::Other)?;
     Ok(Box::new(query))
-}
-
-/// The state doesn't look into templates, so they are tried here.
-async fn with_template_tried(context: &Context, query: Box<PreparedQuery>) -> Result<Box<PreparedQuery>, Refusal> {
-    if !query.is_template() {
-        return Ok(query);
-    }
-    let node = context.node().clone();
-    let tried =
-        context.node().workers().run(move || node.reads().templates().check_new(&query).map(|()| query)).await?;
-    tried.map_err(|reason| Refusal::Other(format!("raft apply failed: failed compiling template: {reason}")))
 }

@@ -144,8 +144,8 @@ impl Handle {
         &self.0.acl
     }
 
-    /// Views of the state, for DNS.
-    pub fn reads(&self) -> &Reads {
+    /// Views of the state for DNS, and the check of query templates.
+    pub fn reads(&self) -> &Arc<Reads> {
         &self.0.reads
     }
 

@@ -23,6 +23,16 @@ use crate::routing::LeaderWait;
 const INDEX: Index = 1;
 
 impl Reads {
+    /// Returns a query that a client wants to store, unless its template is invalid. The state doesn't check that.
+    pub async fn try_template(self: &Arc<Self>, query: Box<PreparedQuery>) -> Result<Box<PreparedQuery>, Refusal> {
+        if !query.is_template() {
+            return Ok(query);
+        }
+        let reads = self.clone();
+        let tried = self.workers.run(move || reads.templates.check_new(&query).map(|()| query)).await?;
+        tried.map_err(|reason| Refusal::Other(format!("raft apply failed: failed compiling template: {reason}")))
+    }
+
     pub(crate) async fn explain(
         self: &Arc<Self>,
         permissions: &Permissions,
