@@ -89,7 +89,7 @@ pub(crate) fn session<'a>(session: &'a state::Session) -> api::Session<'a> {
         name: (&*session.name).into(),
         node: (&*session.node).into(),
         lock_delay: session.lock_delay_ns,
-        behavior: behavior_word(session.behavior).into(),
+        behavior: <&str>::from(session.behavior).into(),
         ttl: (&*session.ttl).into(),
         node_checks: session.node_checks.as_deref().map(Cow::Borrowed),
         service_checks: service_checks.map(Cow::Owned),
@@ -121,13 +121,5 @@ pub(crate) fn autopilot(autopilot: &state::Autopilot) -> api::AutopilotConfigura
         upgrade_version_tag: (&*autopilot.upgrade_version_tag).into(),
         create_index: autopilot.stamp.created,
         modify_index: autopilot.stamp.modified,
-    }
-}
-
-/// The API's name for what happens to a session's keys.
-pub(crate) fn behavior_word(behavior: state::SessionBehavior) -> &'static str {
-    match behavior {
-        state::SessionBehavior::Release => "release",
-        state::SessionBehavior::Delete => "delete",
     }
 }

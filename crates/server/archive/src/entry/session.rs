@@ -17,10 +17,7 @@ pub fn session_fields(session: &Session) -> Json {
         "Name": session.name,
         "Node": session.node,
         "LockDelay": session.lock_delay_ns,
-        "Behavior": match session.behavior {
-            SessionBehavior::Release => "release",
-            SessionBehavior::Delete => "delete",
-        },
+        "Behavior": <&str>::from(session.behavior),
         "TTL": session.ttl,
         "NodeChecks": session.node_checks,
         "ServiceChecks": session.service_checks.as_ref().map(|checks| checks.iter().map(service_check).collect::<Vec<_>>()),

@@ -6,7 +6,8 @@ use super::Stamp;
 pub type SessionId = uuid::NonNilUuid;
 
 /// What happens to a session's keys when it ends.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum SessionBehavior {
     /// Their locks are released; the keys stay.
     #[default]
