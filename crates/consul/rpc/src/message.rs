@@ -5,10 +5,12 @@
 //! answer    {ServiceMethod, Seq, Error}   result, or {} after an error
 //! ```
 
+use std::sync::Arc;
+
 use quorate_archive::structs::field;
 use quorate_base::account::{COUNTED_BYTES_MIN, Charge};
 use quorate_base::msgpack::{Malformed, Scan, Value};
-use quorate_protocol::{Freshness, Refusal};
+use quorate_protocol::{Answer, Answered, Freshness, Indexed, Refusal};
 
 use crate::error::Error;
 use crate::fields::{Encode, Fields};
@@ -137,6 +139,10 @@ impl QueryMeta {
             },
             is_filtered_by_acls: field(result, "ResultsFilteredByACLs").is_true(),
         }
+    }
+
+    pub(crate) fn answered(self, answer: Answer) -> Answered {
+        Answered::new(Arc::new(Indexed::new(self.index, answer).filtered(self.is_filtered_by_acls)), self.freshness)
     }
 }
 

@@ -60,12 +60,7 @@ impl Read {
     ) -> Result<Answered, Error> {
         let Self { method, arguments, decode } = self;
         let returned = call.query(method, arguments, consistency, wait).await?;
-        call.decode(returned, move |result| {
-            let meta = QueryMeta::of(result);
-            let answer = Indexed::new(meta.index, decode(result)?).filtered(meta.is_filtered_by_acls);
-            Ok(Answered::new(Arc::new(answer), meta.freshness))
-        })
-        .await
+        call.decode(returned, move |result| Ok(QueryMeta::of(result).answered(decode(result)?))).await
     }
 }
 

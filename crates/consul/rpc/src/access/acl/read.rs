@@ -8,7 +8,6 @@ use quorate_state::{AclEntry, AclId, Feed};
 use uuid::Uuid;
 
 use super::entries::{Kind, policy_ids, refuse_legacy_token, role_ids};
-use crate::access::results::answered;
 use crate::call::Call;
 use crate::error::Error;
 use crate::fields::Fields;
@@ -42,7 +41,7 @@ pub(crate) async fn ask_acl(call: &Call, query: &AclQuery, ask: &Ask) -> Result<
         }
         _ => {}
     }
-    Ok(answered(&meta, Answer::Acl(entries)))
+    Ok(Reply::Answered(meta.answered(Answer::Acl(entries))))
 }
 
 fn translate(call: &Call, query: &AclQuery) -> (Kind, &'static str, Fields) {

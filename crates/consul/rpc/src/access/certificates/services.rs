@@ -8,7 +8,6 @@ use quorate_protocol::{
 };
 use quorate_state::ServiceCaConfig;
 
-use crate::access::results::answered;
 use crate::call::Call;
 use crate::error::Error;
 use crate::fields::Fields;
@@ -16,7 +15,7 @@ use crate::message::QueryMeta;
 
 pub(crate) async fn ask_roots(call: &Call, ask: &Ask) -> Result<Reply, Error> {
     let (meta, roots) = roots(call, ask.consistency, ask.wait).await?;
-    Ok(answered(&meta, Answer::ServiceRoots(roots)))
+    Ok(Reply::Answered(meta.answered(Answer::ServiceRoots(roots))))
 }
 
 pub(super) async fn roots(

@@ -11,7 +11,6 @@ use serde_json::Value as Json;
 
 pub(crate) use self::entries::read_entries;
 pub(crate) use self::write::configure;
-use super::results::answered;
 use crate::call::Call;
 use crate::error::Error;
 use crate::fields::Fields;
@@ -37,7 +36,7 @@ pub(crate) async fn ask_config(call: &Call, query: &ConfigQuery, ask: &Ask) -> R
         ConfigQuery::Rules(destination) => intentions::rules(call, destination, ask).await,
         ConfigQuery::Chain { service, options } => chain(call, service, options, ask).await,
     }?;
-    Ok(answered(&meta, Answer::Json(json.into())))
+    Ok(Reply::Answered(meta.answered(Answer::Json(json.into()))))
 }
 
 async fn chain(call: &Call, service: &str, options: &str, ask: &Ask) -> Found {
