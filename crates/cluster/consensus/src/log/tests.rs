@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use proptest::prelude::*;
 use quorate_base::framing::head::FileKind;
 use quorate_base::memory_disk::{Gate, MemoryDisk, Operation};
+use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 
 use super::*;
 use crate::error::LogError;
@@ -748,37 +749,16 @@ fn a_mark_of_a_newer_version_is_not_ignored() {
 #[derive(Clone, Default)]
 struct Events(Arc<Mutex<Vec<(tracing::Level, String)>>>);
 
-impl tracing::field::Visit for Events {
-    fn record_debug(&mut self, field: &tracing::field::Field, value: &dyn std::fmt::Debug) {
-        if field.name() == "message"
-            && let Some(last) = self.0.lock().unwrap().last_mut()
-        {
-            last.1 = format!("{value:?}");
-        }
+impl<S: tracing::Subscriber> Layer<S> for Events {
+    fn on_event(&self, event: &tracing::Event<'_>, _: Context<'_, S>) {
+        let mut message = String::new();
+        event.record(&mut |field: &tracing::field::Field, value: &dyn std::fmt::Debug| {
+            if field.name() == "message" {
+                message = format!("{value:?}");
+            }
+        });
+        self.0.lock().unwrap().push((*event.metadata().level(), message));
     }
-}
-
-impl tracing::Subscriber for Events {
-    fn enabled(&self, _: &tracing::Metadata<'_>) -> bool {
-        true
-    }
-
-    fn new_span(&self, _: &tracing::span::Attributes<'_>) -> tracing::span::Id {
-        tracing::span::Id::from_u64(1)
-    }
-
-    fn record(&self, _: &tracing::span::Id, _: &tracing::span::Record<'_>) {}
-
-    fn record_follows_from(&self, _: &tracing::span::Id, _: &tracing::span::Id) {}
-
-    fn event(&self, event: &tracing::Event<'_>) {
-        self.0.lock().unwrap().push((*event.metadata().level(), String::new()));
-        event.record(&mut self.clone());
-    }
-
-    fn enter(&self, _: &tracing::span::Id) {}
-
-    fn exit(&self, _: &tracing::span::Id) {}
 }
 
 #[test]
@@ -788,8 +768,8 @@ fn a_full_disk_is_logged_when_it_begins_and_ends_with_the_space_needed() {
     let heard = Events::default();
     // With only one subscriber, an event that a different test's thread reaches first would count as one that nobody
     // hears.
-    let _second = tracing::Dispatch::new(Events::default());
-    tracing::subscriber::with_default(heard.clone(), || {
+    let _second = tracing::Dispatch::new(tracing_subscriber::registry());
+    tracing::subscriber::with_default(tracing_subscriber::registry().with(heard.clone()), || {
         for _ in 0..2 {
             disk.set_capacity(disk.used_bytes());
             (0..3).for_each(|_| log.do_chores(true));
