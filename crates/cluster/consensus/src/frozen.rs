@@ -6,7 +6,6 @@
 
 mod legacy;
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,14 +13,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use quorate_base::{Disk, Host, MemoryDisk, Random};
 use quorate_transcript::{contents, fixtures, frozen};
 
-use crate::application::{SnapshotRecords, SnapshotSink, SnapshotSource};
-use crate::config::LogWriter;
+use crate::application::SnapshotRecords;
 use crate::error::StartError;
+use crate::log::tests::config;
 use crate::log::{Log, LogConfig, LogSummary};
-use crate::metrics::LogMetrics;
 use crate::protocol::{Entry, LogId, Member, Membership, NodeId, Payload, Vote};
 use crate::snapshot::SnapshotStore;
 use crate::snapshot::format::SnapshotMeta;
+use crate::snapshot::tests::Records;
 
 const DIRECTORY: &str = "/data";
 const SEGMENT_BYTES: u64 = 8 << 10;
@@ -40,13 +39,7 @@ fn host(disk: &MemoryDisk) -> Host {
 }
 
 fn open_log(host: &Host) -> Result<Log, StartError> {
-    let config = LogConfig {
-        directory: PathBuf::from(DIRECTORY),
-        segment_bytes: SEGMENT_BYTES,
-        tail_bytes_max: 1 << 20,
-        writer: LogWriter::Inline,
-        metrics: LogMetrics::default(),
-    };
+    let config = LogConfig { directory: PathBuf::from(DIRECTORY), segment_bytes: SEGMENT_BYTES, ..config(1 << 20) };
     Log::open(host.clone(), config, |_| Ok(()))
 }
 
@@ -97,18 +90,10 @@ fn records() -> Vec<Vec<u8>> {
     vec![b"a record".to_vec(), Vec::new(), vec![0xff; 100]]
 }
 
-struct Records;
-
-impl SnapshotSource for Records {
-    fn write(self: Box<Self>, sink: &mut dyn SnapshotSink) -> io::Result<()> {
-        records().iter().try_for_each(|record| sink.record(record))
-    }
-}
-
 /// Writes a record of each kind and each file of a data directory.
 fn write_directory(host: &Host) {
     let (store, _) = SnapshotStore::open(host.clone(), Path::new(DIRECTORY)).unwrap();
-    store.write(meta(), Box::new(Records)).unwrap();
+    store.write(meta(), Box::new(Records(records()))).unwrap();
     let log = open_log(host).unwrap();
     let append = |entries: Vec<Entry>| log.append(entries, Box::new(|done| done.unwrap())).unwrap();
     log.save_vote(Vote { term: 1, node: node(1), committed: false }, Box::new(|done| done.unwrap()));

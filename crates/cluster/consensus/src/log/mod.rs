@@ -28,7 +28,7 @@ mod recover;
 pub(crate) mod segment;
 mod space;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod window;
 mod writer;
 

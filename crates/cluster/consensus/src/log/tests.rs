@@ -14,7 +14,7 @@ use crate::protocol::{NodeId, Payload};
 
 const SEGMENT_BYTES: u64 = 64 << 10;
 
-fn config(tail_bytes_max: usize) -> LogConfig {
+pub(crate) fn config(tail_bytes_max: usize) -> LogConfig {
     LogConfig {
         directory: PathBuf::from("/data"),
         segment_bytes: SEGMENT_BYTES,

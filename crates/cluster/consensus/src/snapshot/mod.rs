@@ -13,7 +13,7 @@ mod file;
 pub(crate) mod format;
 mod legacy;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::io;
 use std::path::{Path, PathBuf};

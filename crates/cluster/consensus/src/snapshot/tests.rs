@@ -6,7 +6,7 @@ use super::*;
 use crate::application::{SnapshotRecords, SnapshotSink};
 use crate::protocol::Membership;
 
-struct Records(Vec<Vec<u8>>);
+pub(crate) struct Records(pub(crate) Vec<Vec<u8>>);
 
 impl SnapshotSource for Records {
     fn write(self: Box<Self>, sink: &mut dyn SnapshotSink) -> io::Result<()> {
