@@ -1,7 +1,6 @@
 //! The files of each version, which are read forever. `fixtures` holds what the code of each version wrote.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use quorate_api::go_json;
 use quorate_base::MemoryDisk;
@@ -75,32 +74,31 @@ fn the_file_of_a_proxy_does_not_change() {
 }
 
 /// An agent's directory on a disk in memory.
-struct Directory(Host);
+struct Directory(MemoryDisk);
 
 impl Directory {
     const PATH: &str = "/data/agent";
 
     fn new(files: Vec<(String, Vec<u8>)>) -> Self {
-        let directory = Self(Host { disk: Arc::new(MemoryDisk::default()), ..Host::real() });
+        let directory = Self(MemoryDisk::default());
         files.iter().for_each(|(name, bytes)| directory.write(name, bytes));
         directory
     }
 
     fn write(&self, name: &str, bytes: &[u8]) {
-        let file = self.0.disk.open(&Path::new(Self::PATH).join(name), OpenMode::Replace).unwrap();
-        file.write_at(bytes, 0).unwrap();
+        self.0.set_bytes(&Path::new(Self::PATH).join(name), bytes);
     }
 
     fn read(&self, name: &str) -> Vec<u8> {
-        super::read(&self.0, &Path::new(Self::PATH).join(name)).unwrap()
+        self.0.bytes(&Path::new(Self::PATH).join(name)).unwrap()
     }
 
     fn names(&self) -> Vec<String> {
-        self.0.disk.list(Path::new(Self::PATH)).unwrap()
+        self.0.host().disk.list(Path::new(Self::PATH)).unwrap()
     }
 
     fn open(&self) -> (Store, Vec<Record>) {
-        Store::open(self.0.clone(), Path::new(Self::PATH)).unwrap()
+        Store::open(self.0.host(), Path::new(Self::PATH)).unwrap()
     }
 }
 
