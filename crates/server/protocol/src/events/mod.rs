@@ -7,7 +7,7 @@ use uuid::Uuid;
 pub use self::wire::{Unreadable, from_gossip, from_payload, to_gossip};
 
 /// A user event.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Event {
     /// Its id.
     pub id: Uuid,

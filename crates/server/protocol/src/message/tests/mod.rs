@@ -157,15 +157,7 @@ fn an_unknown_version_or_format_is_refused() {
 
 #[test]
 fn a_message_over_the_limit_is_not_sent() {
-    let event = Event {
-        id: uuid::Uuid::nil(),
-        name: String::new(),
-        payload: vec![0; MESSAGE_BYTES_MAX],
-        node_filter: String::new(),
-        service_filter: String::new(),
-        tag_filter: String::new(),
-        lamport_time: 0,
-    };
+    let event = Event { payload: vec![0; MESSAGE_BYTES_MAX], ..Event::default() };
     let fire = Request::local(Body::Fire(event.clone()));
     assert!(matches!(encode_request(&fire, FORMAT_FIRST), Err(Unsendable::TooLong { .. })));
     let reply = Ok(Reply::Events(EventList { index: 1, events: vec![event], is_filtered: false }));

@@ -64,19 +64,14 @@ fn pattern(what: &str, text: &str) -> Result<Option<Pattern>, String> {
 
 #[cfg(test)]
 mod tests {
-    use uuid::Uuid;
-
     use super::*;
 
     fn audience([node, service, tag]: [&str; 3]) -> Result<Audience, String> {
         Audience::of(&Event {
-            id: Uuid::nil(),
-            name: String::new(),
-            payload: Vec::new(),
             node_filter: node.into(),
             service_filter: service.into(),
             tag_filter: tag.into(),
-            lamport_time: 0,
+            ..Event::default()
         })
     }
 

@@ -126,15 +126,7 @@ mod tests {
     use super::*;
 
     fn event(number: u128, name: &str) -> Event {
-        Event {
-            id: Uuid::from_u128(number),
-            name: name.into(),
-            payload: Vec::new(),
-            node_filter: String::new(),
-            service_filter: String::new(),
-            tag_filter: String::new(),
-            lamport_time: 0,
-        }
+        Event { id: Uuid::from_u128(number), name: name.into(), ..Event::default() }
     }
 
     #[test]
