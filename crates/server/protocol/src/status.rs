@@ -58,7 +58,7 @@ pub struct Server {
 }
 
 /// A server's health, as the leader sees it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServerHealth {
     /// Its identity.
     pub id: NodeId,
@@ -159,19 +159,7 @@ mod tests {
     use super::*;
 
     fn server(voter: bool, healthy: bool) -> ServerHealth {
-        ServerHealth {
-            id: NodeId::nil(),
-            name: String::new(),
-            address: String::new(),
-            leader: false,
-            voter,
-            healthy,
-            alive: healthy,
-            last_contact_ms: None,
-            last_log: None,
-            stable_since_ms: 0,
-            placement: Placement::Voter,
-        }
+        ServerHealth { voter, healthy, alive: healthy, ..ServerHealth::default() }
     }
 
     #[test]

@@ -146,7 +146,7 @@ impl Agreement {
 pub(crate) mod tests {
     use super::*;
 
-    pub(in super::super) fn server(id: u128, expected: usize) -> Server {
+    pub(crate) fn server(id: u128, expected: usize) -> Server {
         Server {
             id: Uuid::from_u128(id),
             name: format!("s{id}"),

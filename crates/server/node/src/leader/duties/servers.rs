@@ -427,6 +427,7 @@ async fn make(leader: &Leader, change: Change) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::membership::formation;
 
     fn id(number: u128) -> NodeId {
         NodeId::from_u128(number)
@@ -443,9 +444,7 @@ mod tests {
                 healthy: true,
                 alive: true,
                 last_contact_ms: Some(0),
-                last_log: None,
-                stable_since_ms: 0,
-                placement: Placement::Voter,
+                ..ServerHealth::default()
             },
             is_over: false,
             is_dead: false,
@@ -464,19 +463,7 @@ mod tests {
     }
 
     fn in_pool(number: u128) -> Server {
-        Server {
-            id: id(number),
-            name: format!("s{number}"),
-            address: ([10, 0, 0, number as u8], 8300).into(),
-            presence: Presence::Alive,
-            cluster: None,
-            expected: 0,
-            format_newest: 3,
-            format_finalized: None,
-            is_failing: false,
-            is_read_replica: false,
-            allows_consul_agents: false,
-        }
+        formation::tests::server(number, 0)
     }
 
     fn next(servers: &[Observed], pool: &[u128]) -> Option<Change> {
