@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use quorate_state::{AclEntry, AclId, Format};
 
+use super::values::answered;
 use crate::codec::tests::added::{acl_entries, autopilot, ca, coordinate, operations, query, token};
 use crate::{
     AclQuery, AclRequest, Answer, Answered, Applicant, Ask, Body, CaRequest, Caller, CertificateNames, Consistency,
@@ -194,45 +195,26 @@ fn execution() -> Execution {
 
 /// The replies introduced in this format, by name.
 pub(super) fn replies(since: Format) -> Vec<(&'static str, Reply)> {
-    let answered = |answer| {
-        Reply::Answered(Answered {
-            answer: Arc::new(Indexed::new(300, answer)),
-            freshness: Freshness { known_leader: true, last_contact_ms: 130 },
-            is_shared: false,
-            is_cached: false,
-            has_new_permissions: false,
-        })
-    };
-    if since == 10 {
-        return crate::codec::tests::token_names::replies();
-    }
-    if since == 9 {
-        return crate::codec::tests::mesh::replies();
-    }
-    if since == 8 {
-        return super::inspect::replies();
-    }
-    if since == 7 {
-        return crate::codec::tests::federation::replies();
-    }
-    if since == 6 {
-        return vec![("control", Reply::Control(b"\x00\xff answered"[..].into()))];
-    }
-    if since == 5 {
-        let summaries = summaries().map(|(name, summary)| (name, answered(Answer::Summary(summary))));
-        return replies_of_format_5().into_iter().chain(summaries).collect();
-    }
-    if since == 4 {
-        return vec![
+    match since {
+        10 => crate::codec::tests::token_names::replies(),
+        9 => crate::codec::tests::mesh::replies(),
+        8 => super::inspect::replies(),
+        7 => crate::codec::tests::federation::replies(),
+        6 => vec![("control", Reply::Control(b"\x00\xff answered"[..].into()))],
+        5 => {
+            let summaries = summaries().map(|(name, summary)| (name, answered(Answer::Summary(summary))));
+            replies_of_format_5().into_iter().chain(summaries).collect()
+        }
+        4 => vec![
             ("answer-queries", answered(Answer::Queries(vec![query().into()]))),
             ("answer-execution", answered(Answer::Execution(Some(execution().into())))),
             ("answer-no-execution", answered(Answer::Execution(None))),
-        ];
+        ],
+        _ => vec![
+            ("answer-coordinates", answered(Answer::Coordinates(vec![Arc::new(coordinate())]))),
+            ("answer-autopilot", answered(Answer::Autopilot(Some(Arc::new(autopilot()))))),
+            ("answer-no-autopilot", answered(Answer::Autopilot(None))),
+            ("answer-change", answered(Answer::Change(300))),
+        ],
     }
-    vec![
-        ("answer-coordinates", answered(Answer::Coordinates(vec![Arc::new(coordinate())]))),
-        ("answer-autopilot", answered(Answer::Autopilot(Some(Arc::new(autopilot()))))),
-        ("answer-no-autopilot", answered(Answer::Autopilot(None))),
-        ("answer-change", answered(Answer::Change(300))),
-    ]
 }

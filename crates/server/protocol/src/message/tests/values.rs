@@ -43,6 +43,10 @@ fn freshness() -> Freshness {
     Freshness { known_leader: true, last_contact_ms: 130 }
 }
 
+pub(super) fn answered(answer: Answer) -> Reply {
+    Reply::Answered(Answered::new(Arc::new(Indexed::new(300, answer)), freshness()))
+}
+
 fn consistencies() -> [(&'static str, Consistency); 4] {
     [
         ("default", Consistency::Default),
@@ -289,15 +293,6 @@ fn refusals() -> Named<Refusal> {
 
 /// Every reply of version 1, by name.
 pub(super) fn replies() -> Named<Result<Reply, Refusal>> {
-    let answered = |answer| {
-        Reply::Answered(Answered {
-            answer: Arc::new(Indexed::new(300, answer)),
-            freshness: freshness(),
-            is_shared: false,
-            is_cached: false,
-            has_new_permissions: false,
-        })
-    };
     let failed = TxnAnswer {
         is_filtered: false,
         outcome: Err(vec![TxnError { operation: 1, reason: "failed".into() }]),
