@@ -96,3 +96,20 @@ pub fn has_reserved_key(value: &Value) -> bool {
         _ => false,
     }
 }
+
+/// Whether a value is what Go's `omitempty` leaves out: null, false, 0 or empty.
+pub fn is_zero(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::Bool(flag) => !flag,
+        Value::Number(number) => number.as_f64() == Some(0.0),
+        Value::String(text) => text.is_empty(),
+        Value::Array(items) => items.is_empty(),
+        Value::Object(fields) => fields.is_empty(),
+    }
+}
+
+/// Whether a value is zero, or an object of such values.
+pub fn is_blank(value: &Value) -> bool {
+    value.as_object().map_or_else(|| is_zero(value), |fields| fields.values().all(is_blank))
+}

@@ -4,6 +4,7 @@ use std::iter::Flatten;
 
 use quorate_base::duration::GoDuration;
 use quorate_hcl::Kind;
+pub(crate) use quorate_json::{is_blank, is_zero};
 use serde_json::{Map, Value};
 
 /// The name that stands for all services.
@@ -88,22 +89,6 @@ impl Tree for Value {
     fn unset(&mut self, name: &str) -> Value {
         self.as_object_mut().and_then(|fields| fields.remove(name)).unwrap_or_default()
     }
-}
-
-pub(crate) fn is_zero(value: &Value) -> bool {
-    match value {
-        Value::Null => true,
-        Value::Bool(flag) => !flag,
-        Value::Number(number) => number.as_f64() == Some(0.0),
-        Value::String(text) => text.is_empty(),
-        Value::Array(items) => items.is_empty(),
-        Value::Object(fields) => fields.is_empty(),
-    }
-}
-
-/// Whether a value is zero, or a record of such values.
-pub(crate) fn is_blank(value: &Value) -> bool {
-    value.as_object().map_or_else(|| is_zero(value), |fields| fields.values().all(is_blank))
 }
 
 /// A number, without a fraction if it is whole.

@@ -61,10 +61,7 @@ fn is_set(value: &Json, path: &str) -> bool {
     match value {
         Json::Array(items) => items.iter().any(|item| is_set(item, path)),
         Json::Object(fields) => fields.iter().any(|(key, it)| (name.is_empty() || key == name) && is_set(it, rest)),
-        Json::String(text) => !text.is_empty(),
-        Json::Number(number) => number.as_u64() != Some(0),
-        Json::Bool(flag) => *flag,
-        Json::Null => false,
+        scalar => !quorate_json::is_zero(scalar),
     }
 }
 

@@ -76,18 +76,8 @@ fn typed(flags: &ServicesRegisterFlags) -> Result<Map<String, Value>, Failure> {
         "SocketPath": flags.socket, "Tags": flags.tag, "Meta": meta, "TaggedAddresses": tagged,
     });
     let Value::Object(mut service) = service else { return Ok(Map::new()) };
-    service.retain(|_, value| !is_empty(value));
+    service.retain(|_, value| !quorate_json::is_zero(value));
     Ok(service)
-}
-
-fn is_empty(value: &Value) -> bool {
-    match value {
-        Value::String(text) => text.is_empty(),
-        Value::Array(list) => list.is_empty(),
-        Value::Object(map) => map.is_empty(),
-        Value::Number(number) => number.as_u64() == Some(0),
-        _ => false,
-    }
 }
 
 /// The services that files define, in the API's format.

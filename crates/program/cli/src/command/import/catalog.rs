@@ -182,14 +182,7 @@ fn drop_empty(value: &mut Value) {
     let Value::Object(fields) = value else { return };
     // In metadata, users choose the names, and a name counts even without a value.
     fields.iter_mut().filter(|(name, _)| *name != "Meta").for_each(|(_, value)| drop_empty(value));
-    fields.retain(|_, value| match value {
-        Value::Null => false,
-        Value::Bool(is) => *is,
-        Value::Number(number) => number.as_f64() != Some(0.0),
-        Value::String(text) => !text.is_empty(),
-        Value::Array(list) => !list.is_empty(),
-        Value::Object(fields) => !fields.is_empty(),
-    });
+    fields.retain(|_, value| !quorate_json::is_zero(value));
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_json::is_blank;
 use serde_json::Value;
 
 /// The fields that tell the entries of a list apart, whichever of them they have.
@@ -52,7 +53,7 @@ fn difference(consul: &Value, restored: &Value) -> Option<String> {
         (Value::Array(items), Value::Array(others)) if items.len() == others.len() => {
             items.iter().zip(others).find_map(|(item, other)| difference(item, other))
         }
-        _ if consul == restored || (is_empty(consul) && is_empty(restored)) => None,
+        _ if consul == restored || (is_blank(consul) && is_blank(restored)) => None,
         // Consul shows times in its own zone.
         _ if time(consul).is_some() && time(consul) == time(restored) => None,
         _ => Some(String::new()),
@@ -61,17 +62,6 @@ fn difference(consul: &Value, restored: &Value) -> Option<String> {
 
 fn time(value: &Value) -> Option<jiff::Timestamp> {
     value.as_str()?.parse().ok()
-}
-
-fn is_empty(value: &Value) -> bool {
-    match value {
-        Value::Null => true,
-        Value::Bool(flag) => !flag,
-        Value::Number(number) => number.as_u64() == Some(0),
-        Value::String(text) => text.is_empty(),
-        Value::Array(items) => items.is_empty(),
-        Value::Object(fields) => fields.values().all(is_empty),
-    }
 }
 
 #[cfg(test)]

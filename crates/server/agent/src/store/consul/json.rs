@@ -14,20 +14,9 @@ pub(super) fn prune(value: &mut Value) {
                 prune(field);
             }
             // This one is true by default.
-            !is_zero(field) || name == "H2PingUseTLS"
+            !quorate_json::is_zero(field) || name == "H2PingUseTLS"
         }),
         _ => {}
-    }
-}
-
-fn is_zero(value: &Value) -> bool {
-    match value {
-        Value::Null => true,
-        Value::Bool(flag) => !flag,
-        Value::Number(number) => number.as_i64() == Some(0),
-        Value::String(text) => text.is_empty(),
-        Value::Array(items) => items.is_empty(),
-        Value::Object(fields) => fields.is_empty(),
     }
 }
 
