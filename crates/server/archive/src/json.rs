@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_base::msgpack::{Value, put_bool, put_float, put_list, put_map, put_signed, put_text, put_unsigned};
+use quorate_base::msgpack::{Value, put_map, put_text};
+pub use quorate_mesh::archived::put;
 use serde_json::Value as Json;
 
 /// Floats represent every integer up to this one.
@@ -49,31 +50,6 @@ pub fn given<'v, 'a>(of: &'v Value<'a>, name: &str) -> Option<&'v Value<'a>> {
 /// A field of a struct; nil if it is absent.
 pub fn field<'v, 'a>(of: &'v Value<'a>, name: &str) -> &'v Value<'a> {
     given(of, name).unwrap_or(&Value::Nil)
-}
-
-/// Writes a value at the end of `out`.
-pub fn put(out: &mut Vec<u8>, value: &Json) {
-    match value {
-        Json::Null => out.push(0xc0),
-        Json::Bool(flag) => put_bool(out, *flag),
-        Json::Number(number) => match (number.as_u64(), number.as_i64()) {
-            (Some(number), _) => put_unsigned(out, number),
-            (None, Some(number)) => put_signed(out, number),
-            (None, None) => put_float(out, number.as_f64().unwrap_or_default()),
-        },
-        Json::String(text) => put_text(out, text.as_bytes()),
-        Json::Array(items) => {
-            put_list(out, items.len());
-            items.iter().for_each(|item| put(out, item));
-        }
-        Json::Object(fields) => {
-            put_map(out, fields.len());
-            for (name, value) in fields {
-                put_text(out, name.as_bytes());
-                put(out, value);
-            }
-        }
-    }
 }
 
 /// Writes a struct of which some fields are bytes, which JSON can't hold.

@@ -211,6 +211,11 @@ pub(crate) fn packed(value: &Value, shape: Shape) -> Vec<u8> {
     out
 }
 
+/// Writes any value as MessagePack at the end of `out`. Texts stay texts.
+pub fn put(out: &mut Vec<u8>, value: &Value) {
+    pack(out, value, Shape::Any);
+}
+
 fn pack(out: &mut Vec<u8>, value: &Value, shape: Shape) {
     let inner = |key: &str| match shape {
         Shape::List(of) | Shape::Map(of) => *of,
