@@ -76,7 +76,9 @@ impl Cache {
     ) -> Option<&[Found]> {
         if !self.has_current((state, edition), asked, reach, name) {
             self.forget(asked);
-            let mut instances = catalog::found_in_service(state, reach, name, tag, only_passing);
+            let mut instances: Vec<Found> = catalog::in_service(state, reach, name, tag, only_passing)
+                .map(|(node, service, status)| Found { node: node.clone(), service: service.clone(), status })
+                .collect();
             instances.retain(|found| ports::has(&found.service, port));
             let is_made_up =
                 instances.is_empty() && (tag.or(port).is_some() || state.instances_of(reach, name).next().is_none());

@@ -73,38 +73,14 @@ impl Family {
     }
 }
 
-/// The healthy instances of a service, by node and id: none of their checks or of their node's is critical or, with
-/// `only_passing`, warning.
-pub(crate) fn in_service<'s>(
-    state: &'s State,
-    reach: Reach,
-    name: &str,
-    tag: Option<&str>,
-    only_passing: bool,
-) -> Vec<Instance<'s>> {
-    let instances = judged(state, reach, name, tag, only_passing);
-    instances.map(|(node, service, status)| Instance { node, service, status, datacenter: None }).collect()
-}
-
-/// The healthy instances of a service, as owned values. [`in_service`] says which ones count as healthy.
-pub(crate) fn found_in_service(
-    state: &State,
-    reach: Reach,
-    name: &str,
-    tag: Option<&str>,
-    only_passing: bool,
-) -> Vec<Found> {
-    let instances = judged(state, reach, name, tag, only_passing);
-    instances.map(|(node, service, status)| Found { node: node.clone(), service: service.clone(), status }).collect()
-}
-
 /// The worst status that a check of a healthy instance may have.
 pub(crate) fn worst_served(only_passing: bool) -> CheckStatus {
     if only_passing { CheckStatus::Passing } else { CheckStatus::Warning }
 }
 
-/// Healthy instances, each with the worst status of its checks.
-fn judged<'s, 'n>(
+/// The healthy instances of a service, by node and id: none of their checks or of their node's is critical or, with
+/// `only_passing`, warning. Each comes with the worst status of those checks.
+pub(crate) fn in_service<'s, 'n>(
     state: &'s State,
     reach: Reach,
     name: &'n str,

@@ -149,7 +149,10 @@ impl<'s, 'r> Finder<'s, 'r> {
             return Vec::new();
         }
         let state = self.known_or(self.source.instances(reach, name).map(|(state, _)| state), || subject(reach, name));
-        self.shown(state.map_or_else(Vec::new, |state| catalog::in_service(state, reach, name, tag, only_passing)))
+        self.shown(state.map_or_else(Vec::new, |state| {
+            let healthy = catalog::in_service(state, reach, name, tag, only_passing);
+            healthy.map(|(node, service, status)| Instance { node, service, status, datacenter: None }).collect()
+        }))
     }
 
     /// The instances that a service's name leads to: healthy, and with its tag and its port.
