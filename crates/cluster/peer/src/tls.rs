@@ -29,8 +29,8 @@ use rustls::{ClientConfig, ServerConfig};
 use tokio::sync::Notify;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-/// How TLS is used between nodes.
-#[derive(Debug)]
+/// How TLS is used between nodes. The default is plain connections only.
+#[derive(Debug, Default)]
 pub struct TlsSettings {
     /// The certificate that this node presents. Without it, it accepts only plain connections.
     pub own: Option<OwnCertificate>,
@@ -47,21 +47,6 @@ pub struct TlsSettings {
     pub version_min: TlsVersion,
     /// The cipher suites of TLS 1.2; empty for all.
     pub cipher_suites: Vec<CipherSuite>,
-}
-
-impl Default for TlsSettings {
-    /// Plain connections only.
-    fn default() -> Self {
-        Self {
-            own: None,
-            authorities: Roots::default(),
-            verify_incoming: false,
-            verify_outgoing: false,
-            server_name: None,
-            version_min: TlsVersion::V1_2,
-            cipher_suites: Vec::new(),
-        }
-    }
 }
 
 /// Why the settings can't be used.

@@ -131,13 +131,9 @@ fn translate(pattern: &str, groups: Groups) -> Translated<String> {
         whole: pattern,
         opening: if groups == Groups::Captured { "(" } else { "(?:" },
         rest: pattern,
-        output: String::new(),
-        flags: String::new(),
-        groups: Vec::new(),
         counts: 1,
-        operand: false,
         operand_counts: 1,
-        repetition: None,
+        ..Translator::default()
     };
     while !translator.rest.is_empty() {
         translator.token()?;
@@ -145,6 +141,7 @@ fn translate(pattern: &str, groups: Groups) -> Translated<String> {
     if !translator.groups.is_empty() { refused("missing closing )", pattern) } else { Ok(translator.output) }
 }
 
+#[derive(Default)]
 struct Translator<'a> {
     whole: &'a str,
     /// How a group starts in the output.

@@ -15,9 +15,10 @@ use crate::key_exchange::P521;
 use crate::verifiers::{AnyCertificate, ClientVerifier, ServerVerifier};
 
 /// A version of TLS.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TlsVersion {
     /// 1.2
+    #[default]
     V1_2,
     /// 1.3
     V1_3,

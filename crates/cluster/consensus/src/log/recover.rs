@@ -178,6 +178,7 @@ fn open_segment(disk: &dyn Disk, config: &LogConfig, name: &str, sequence: u64) 
 }
 
 /// The state so far, rebuilt from the records.
+#[derive(Default)]
 struct Replay {
     state: State,
     tail_bytes_max: usize,
@@ -200,19 +201,7 @@ struct Replay {
 
 impl Replay {
     fn new(tail_bytes_max: usize) -> Self {
-        Self {
-            state: State::default(),
-            tail_bytes_max,
-            active: None,
-            end: 0,
-            sealed: VecDeque::new(),
-            next: None,
-            superfluous: Vec::new(),
-            since_run: None,
-            torn: None,
-            shortened: Vec::new(),
-            memberships: Vec::new(),
-        }
+        Self { tail_bytes_max, ..Self::default() }
     }
 
     /// Reads all files, oldest first.

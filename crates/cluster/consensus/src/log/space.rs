@@ -21,6 +21,7 @@ pub(crate) const BATCH_OVERHEAD_BYTES: u64 = 32;
 const FILE_OVERHEAD_BYTES: u64 = HEADER_BYTES + 256;
 
 /// Keeps account of the log's room.
+#[derive(Default)]
 pub(crate) struct Space {
     ledger: Mutex<Ledger>,
     /// Set while commands are refused for lack of room.
@@ -35,6 +36,7 @@ pub(crate) struct Space {
     headroom: u64,
 }
 
+#[derive(Default)]
 struct Ledger {
     /// What is left of the current file.
     active: u64,
@@ -55,8 +57,10 @@ struct Ledger {
 }
 
 /// The file after the current one.
+#[derive(Default)]
 enum Next {
     /// Not started.
+    #[default]
     Absent,
     /// Being prepared on some thread.
     Preparing,
@@ -99,23 +103,8 @@ impl Drop for Reservation {
 impl Space {
     pub(crate) fn new(active: u64, next: Option<Arc<Segment>>, next_sequence: u64, headroom: u64) -> Self {
         let next = next.map_or(Next::Absent, Next::Ready);
-        Self {
-            ledger: Mutex::new(Ledger {
-                active,
-                next,
-                next_sequence,
-                reserved: 0,
-                queued: 0,
-                awaited: false,
-                missed: None,
-                shortage: None,
-            }),
-            full: AtomicBool::new(false),
-            freed: Notify::new(),
-            named: Condvar::new(),
-            wanted: Arc::default(),
-            headroom,
-        }
+        let ledger = Ledger { active, next, next_sequence, ..Ledger::default() };
+        Self { ledger: Mutex::new(ledger), headroom, ..Self::default() }
     }
 
     fn ledger(&self) -> MutexGuard<'_, Ledger> {

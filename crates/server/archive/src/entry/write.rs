@@ -17,13 +17,7 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
     match record {
         Record::Key(key, entry) => write_key(out, key, entry),
         Record::Tombstone(key, index) => {
-            let entry = KeyEntry {
-                value: [].into(),
-                flags: 0,
-                session: None,
-                lock_index: 0,
-                stamp: Stamp { created: 0, modified: *index },
-            };
+            let entry = KeyEntry { stamp: Stamp { created: 0, modified: *index }, ..KeyEntry::default() };
             out.push(Kind::TOMBSTONE.number());
             write_key_fields(out, key, &entry);
         }

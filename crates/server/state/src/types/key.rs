@@ -97,7 +97,7 @@ impl std::hash::Hash for Key {
 }
 
 /// The content of a key.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyEntry {
     /// The value: arbitrary bytes, possibly none.
     pub value: Box<[u8]>,
