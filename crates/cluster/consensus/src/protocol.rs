@@ -5,7 +5,6 @@
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -73,7 +72,9 @@ impl Membership {
 
 /// A command for the application, encoded. On the server where it was created it also carries the original, so that it
 /// needn't be decoded there to be applied.
-#[derive(Clone, derive_more::Display)]
+#[derive(Clone, derive_more::Display, derive_more::Debug)]
+// The content doesn't belong in logs; the checksum is enough to tell commands apart.
+#[debug("{} bytes, {:08x}", bytes.len(), quorate_base::framing::checksum(bytes))]
 #[display("{self:?}")]
 pub struct Command {
     bytes: Bytes,
@@ -123,13 +124,6 @@ impl PartialEq for Command {
 }
 
 impl Eq for Command {}
-
-/// The content doesn't belong in logs; the checksum is enough to tell commands apart.
-impl fmt::Debug for Command {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} bytes, {:08x}", self.bytes.len(), quorate_base::framing::checksum(&self.bytes))
-    }
-}
 
 /// The content of an entry.
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]

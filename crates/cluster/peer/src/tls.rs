@@ -12,9 +12,9 @@
 //! Servers may also issue certificates to client agents ([`Registrar`](crate::Registrar)). The authorities behind those
 //! count only where a server checks a caller, and a caller that needs them is never accepted as a server.
 
+use std::io;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
-use std::{fmt, io};
 
 use futures_util::future::BoxFuture;
 use quorate_base::network::Stream;
@@ -64,6 +64,8 @@ pub enum TlsError {
 }
 
 /// How TLS is used between nodes, now.
+#[derive(derive_more::Debug)]
+#[debug("Tls {{ .. }}")]
 pub struct Tls {
     current: Arc<RwLock<Arc<Current>>>,
     /// The datacenter whose servers [`connect`](Self::connect) expects, unless that is this one.
@@ -181,12 +183,6 @@ impl Tls {
 
 fn chain_of(certificate: &SingleCertAndKey) -> Vec<CertificateDer<'static>> {
     certificate.resolve(&[], &[]).map(|key| key.cert.clone()).unwrap_or_default()
-}
-
-impl fmt::Debug for Tls {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Tls").finish_non_exhaustive()
-    }
 }
 
 impl Current {

@@ -49,7 +49,8 @@ impl DefinitionKind {
 }
 
 /// A service, check or watch as a file defines it.
-#[derive(Clone, PartialEq)]
+#[derive(Clone, PartialEq, derive_more::Debug)]
+#[debug("{} of {}:{line}: {}", kind.name(), file.display(), self.json())]
 pub struct Definition {
     /// What it defines.
     pub kind: DefinitionKind,
@@ -61,15 +62,6 @@ pub struct Definition {
     pub line: usize,
     /// Its values by the keys of [`blocks`](super::blocks), each with the shape specified there, or `null`.
     pub values: Object,
-}
-
-impl std::fmt::Debug for Definition {
-    /// On one line, as JSON after its place.
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let kind = self.kind.name();
-        let json = self.json();
-        write!(f, "{kind} of {}:{}: {json}", self.file.display(), self.line)
-    }
 }
 
 impl Definition {

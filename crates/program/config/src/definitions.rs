@@ -28,7 +28,8 @@ pub const SNAPSHOT_SERVICE: &str = "consul-snapshot";
 pub const SNAPSHOT_CHECK: &str = "Consul Snapshot Agent Saving Snapshots";
 
 /// All definitions, as they are written and as the agent runs them.
-#[derive(Clone, PartialEq)]
+#[derive(Clone, PartialEq, derive_more::Debug)]
+#[debug("{written:?}")]
 pub struct Definitions {
     written: Vec<Definition>,
     /// The services of this host, in the order of the files.
@@ -37,13 +38,6 @@ pub struct Definitions {
     pub checks: Vec<CheckDefinition>,
     /// What is watched.
     pub watches: Vec<Watch>,
-}
-
-impl std::fmt::Debug for Definitions {
-    /// As they are written.
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_list().entries(&self.written).finish()
-    }
 }
 
 impl Definitions {

@@ -1,6 +1,5 @@
 //! A sorted map whose clones share memory.
 
-use std::fmt::{Debug, Formatter};
 use std::ops::Bound;
 
 use equivalent::Comparable;
@@ -9,7 +8,8 @@ use imbl::ordmap::RangedIter;
 use imbl::shared_ptr::DefaultSharedPtr;
 
 /// A sorted map. Cloning it increments one reference count.
-#[derive(Clone, PartialEq)]
+#[derive(Clone, PartialEq, derive_more::Debug)]
+#[debug("{_0:?}")]
 pub(crate) struct Table<K: Ord, V>(OrdMap<K, V>);
 
 /// A sorted set.
@@ -18,12 +18,6 @@ pub(crate) type Set<K> = Table<K, ()>;
 impl<K: Ord, V> Default for Table<K, V> {
     fn default() -> Self {
         Self(OrdMap::new())
-    }
-}
-
-impl<K: Ord + Debug, V: Debug> Debug for Table<K, V> {
-    fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
-        self.0.fmt(f)
     }
 }
 

@@ -9,28 +9,17 @@ use super::{Index, Stamp};
 pub const CONFIG_BYTES_MAX: usize = 32 << 20;
 
 /// A config entry.
-#[derive(Clone, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Default, PartialEq, Eq, Hash, derive_more::Debug)]
 pub struct ConfigEntry {
     /// Its kind, such as `service-defaults`.
     pub kind: String,
     /// Unique within the kind, regardless of case.
     pub name: String,
-    /// The whole entry as JSON, without its indices.
+    /// The whole entry as JSON, without its indices. That of an `inline-certificate` has a private key.
+    #[debug(skip)]
     pub body: String,
     /// When it was created and last changed.
     pub stamp: Stamp,
-}
-
-/// Leaves out the body: that of an `inline-certificate` has a private key.
-impl std::fmt::Debug for ConfigEntry {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { kind, name, stamp, .. } = self;
-        f.debug_struct("ConfigEntry")
-            .field("kind", kind)
-            .field("name", name)
-            .field("stamp", stamp)
-            .finish_non_exhaustive()
-    }
 }
 
 /// A change to one config entry.

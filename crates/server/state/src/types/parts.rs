@@ -4,7 +4,6 @@
 //! checks all of it against the types that clients decode. The types here have the fields that a server acts on, so
 //! nothing in this crate parses.
 
-use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -55,7 +54,8 @@ pub struct CheckMethod {
 }
 
 /// A part, or none. Two are equal if they are stored as the same text.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("{:?}", self.stored())]
 pub struct Part<T>(Option<Arc<PartContent<T>>>);
 
 /// What reading the text of a part has found.
@@ -120,11 +120,5 @@ impl<T> Eq for Part<T> {}
 impl<T> Hash for Part<T> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.stored().hash(state);
-    }
-}
-
-impl<T> fmt::Debug for Part<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.stored().fmt(f)
     }
 }
