@@ -373,31 +373,21 @@ pub struct Locality {
 }
 
 /// How much traffic an instance should get compared to the others.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "PascalCase")]
+///
+/// A single missing weight is 0, but an instance without weights has [`Weights::default`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename(deserialize = "structs.Weights"), rename_all = "PascalCase")]
 pub struct Weights {
     /// The weight while it is passing.
+    #[serde(default)]
     pub passing: i64,
     /// The weight while it is warning.
+    #[serde(default)]
     pub warning: i64,
 }
 
 impl Default for Weights {
     fn default() -> Self {
         Self { passing: 1, warning: 1 }
-    }
-}
-
-impl<'de> Deserialize<'de> for Weights {
-    /// A single missing weight is 0, but an instance without weights has [`Weights::default`].
-    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        #[derive(Default, Deserialize)]
-        #[serde(rename = "structs.Weights", rename_all = "PascalCase", default)]
-        struct Given {
-            passing: i64,
-            warning: i64,
-        }
-        let Given { passing, warning } = Given::deserialize(deserializer)?;
-        Ok(Self { passing, warning })
     }
 }
