@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_base::Coordinate;
 use quorate_state::*;
 
-use super::wire::{Malformed, Reader, Wire, Writer, put_bytes, wire_enum, wire_field, wire_struct};
+use super::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
 
 wire_struct!(Command { now_ms, operation });
 wire_enum!(Operation {
@@ -209,16 +209,7 @@ wire_enum!(Topic {
     32 = ServiceRoots since 9,
 });
 wire_struct!(Header { index, offset, reaped, restored, clock_ms, format since 2 else FORMAT_FIRST });
-
-impl Wire for SessionReference {
-    fn put(&self, out: &mut Writer<'_>) {
-        put_bytes(self.0.as_bytes(), out);
-    }
-
-    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        String::take(from).map(Self)
-    }
-}
+wire_struct!(SessionReference(_));
 
 wire_enum!(Record {
     1 = Header(header),

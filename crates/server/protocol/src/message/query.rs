@@ -1,7 +1,7 @@
 //! The layout of queries and their answers.
 
 use super::plain::{put_hint, take_hint};
-use crate::codec::wire::{Malformed, Reader, Wire, Writer, put_bytes, wire_enum, wire_field, wire_struct};
+use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
 use crate::query::{
     AclQuery, Answer, FilterText, HealthQuery, Indexed, Instance, NodeEntries, NodeMeta, NodeServices, Overview, Query,
     ServiceSummary, Summary, SummaryQuery, Tags, Tally, TokenFilter, Usage, Wanted,
@@ -102,6 +102,8 @@ wire_struct!(ServiceSummary {
 wire_struct!(Overview { nodes, services, checks });
 wire_struct!(Usage { nodes, services, instances, typical_instances, native_instances, kinds });
 wire_struct!(Tally { passing, warning, critical });
+wire_struct!(FilterText(_));
+wire_struct!(NodeMeta(_));
 
 impl Wire for Indexed {
     fn put(&self, out: &mut Writer<'_>) {
@@ -112,26 +114,6 @@ impl Wire for Indexed {
 
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         Ok(Self::new(Wire::take(from)?, Wire::take(from)?).filtered(take_hint(from)?))
-    }
-}
-
-impl Wire for FilterText {
-    fn put(&self, out: &mut Writer<'_>) {
-        put_bytes(self.as_bytes(), out);
-    }
-
-    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(Self::new(&Box::<[u8]>::take(from)?))
-    }
-}
-
-impl Wire for NodeMeta {
-    fn put(&self, out: &mut Writer<'_>) {
-        self.0.put(out);
-    }
-
-    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Wire::take(from).map(Self)
     }
 }
 

@@ -9,7 +9,7 @@ use quorate_filter::{Budget, Filter, FilterError, OverBudget, Schema, Select};
 /// A query carries the text rather than the compiled filter, which is larger by orders of magnitude. The filter is
 /// compiled once, before the query is evaluated ([`FilterText::compile`]).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct FilterText(Box<[u8]>);
+pub struct FilterText(pub(crate) Box<[u8]>);
 
 impl FilterText {
     /// A filter with this text.

@@ -5,7 +5,20 @@
 ///
 /// A `label` is an added text that nothing depends on. A reply to an older node leaves it out instead of failing.
 /// A `hint` is an added field that older formats always leave out. It is read as its default there.
+///
+/// `Name(_)` is a struct with one unnamed field.
 macro_rules! wire_struct {
+    ($type:ident(_)) => {
+        impl Wire for $type {
+            fn put(&self, out: &mut Writer<'_>) {
+                self.0.put(out);
+            }
+
+            fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+                Wire::take(from).map(Self)
+            }
+        }
+    };
     (
         $type:ident { $($field:ident $(since $since:literal else $absent:expr)?),+ $(,)? }
         $(label $label:ident since $added:literal)?
