@@ -108,7 +108,7 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
                     return None;
                 }
                 // It was already quiet at the last check.
-                if !timers.is_fresh() && traffic.is_between_requests() {
+                if !timers.is_fresh && traffic.is_between_requests() {
                     break None;
                 }
             }
@@ -231,7 +231,7 @@ struct Timers {
     waiting: Waiting,
     since: Instant,
     /// Whether the connection was waiting for something else at the last check.
-    fresh: bool,
+    is_fresh: bool,
     /// [`Traffic::progress`] at the last check. Whole requests come and go between two checks.
     progress: u64,
     /// Since when the client has been behind in reading its answer.
@@ -240,11 +240,7 @@ struct Timers {
 
 impl Timers {
     fn new(waiting: Waiting) -> Self {
-        Self { waiting, since: Instant::now(), fresh: true, progress: 0, behind_since: None }
-    }
-
-    fn is_fresh(&self) -> bool {
-        self.fresh
+        Self { waiting, since: Instant::now(), is_fresh: true, progress: 0, behind_since: None }
     }
 
     /// Checks what the connection is waiting for; true if it has waited too long.
@@ -252,8 +248,8 @@ impl Timers {
         let waiting = traffic.waiting();
         let now = Instant::now();
         let is_same_request = std::mem::replace(&mut self.progress, traffic.progress()) == traffic.progress();
-        self.fresh = std::mem::replace(&mut self.waiting, waiting) != waiting;
-        if self.fresh || !is_same_request {
+        self.is_fresh = std::mem::replace(&mut self.waiting, waiting) != waiting;
+        if self.is_fresh || !is_same_request {
             self.since = now;
         }
         let behind_since = self.behind_since.filter(|_| is_same_request).unwrap_or(now);

@@ -91,11 +91,11 @@ pub(super) async fn run(server: &Arc<Shared>, stream: Stream, peer: Peer) {
             }
             () = tokio::time::sleep(look) => {
                 timers.look(&progress);
-                if timers.read_nothing_for() >= stall_timeout {
+                if timers.read.elapsed() >= stall_timeout {
                     tracing::debug!(?peer, "a client was disconnected because it does not read its answers");
                     return;
                 }
-                if timers.asked_nothing_for() >= settings.idle_timeout {
+                if timers.asked.elapsed() >= settings.idle_timeout {
                     if is_stopping {
                         // Hyper would wait for a client that never sent anything.
                         return;
@@ -143,14 +143,6 @@ impl Timers {
         if progress.has_answered.swap(false, Ordering::Relaxed) || progress.under_way.load(Ordering::Relaxed) > 0 {
             self.asked = Instant::now();
         }
-    }
-
-    fn read_nothing_for(&self) -> Duration {
-        self.read.elapsed()
-    }
-
-    fn asked_nothing_for(&self) -> Duration {
-        self.asked.elapsed()
     }
 }
 
