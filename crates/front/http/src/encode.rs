@@ -40,6 +40,11 @@ fn finish(json: Vec<u8>, written: serde_json::Result<()>, pretty: bool) -> Vec<u
 
 /// Encodes a list without collecting its elements first.
 pub(crate) fn list<T: Serialize>(elements: impl Iterator<Item = T>, pretty: bool) -> Vec<u8> {
+    json(&lazy_list(elements), pretty)
+}
+
+/// A list whose elements are produced while it is encoded. It can be encoded only once.
+pub(crate) fn lazy_list<T: Serialize>(elements: impl Iterator<Item = T>) -> impl Serialize {
     struct List<I>(RefCell<I>);
 
     impl<I: Iterator<Item = T>, T: Serialize> Serialize for List<I> {
@@ -48,7 +53,7 @@ pub(crate) fn list<T: Serialize>(elements: impl Iterator<Item = T>, pretty: bool
         }
     }
 
-    json(&List(RefCell::new(elements)), pretty)
+    List(RefCell::new(elements))
 }
 
 /// Bytes that may not be UTF-8, as Go shows them: with one U+FFFD for each invalid byte.

@@ -9,7 +9,7 @@ use quorate_api as api;
 use quorate_api::go_json;
 use quorate_protocol::{Freshness, InvalidStep, Txn, TxnAnswer, calls, validate};
 use quorate_state::{CatalogVerb, Check, KeyOperation, KeyValue, KeyVerb, TxnError, TxnOperation, TxnResult};
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 
 use super::registration;
 use crate::call::Call;
@@ -198,19 +198,6 @@ fn key_verb(kv: &api::txn::TxnKv) -> Result<KeyVerb, InvalidStep> {
     validate::key_verb(&kv.verb, kv.key.as_bytes(), value, kv.index, &kv.session)
 }
 
-/// The results of a transaction, converted one at a time: all of them together would take several times the memory of
-/// their JSON.
-struct Results<'a> {
-    results: &'a [TxnResult],
-    datacenter: &'a str,
-}
-
-impl Serialize for Results<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.results.iter().map(|result| shown(result, self.datacenter)))
-    }
-}
-
 fn shown<'a>(result: &'a TxnResult, datacenter: &'a str) -> api::TxnResult<'a> {
     match result {
         TxnResult::Key(key, entry, shown) => api::TxnResult::Kv(views::kv_pair(key.as_bytes(), entry, *shown)),
@@ -231,10 +218,14 @@ fn shown<'a>(result: &'a TxnResult, datacenter: &'a str) -> api::TxnResult<'a> {
 fn response<'a>(
     outcome: &'a Result<Vec<TxnResult>, Vec<TxnError>>,
     datacenter: &'a str,
-) -> api::TxnResponse<'a, Results<'a>> {
+) -> api::TxnResponse<'a, impl Serialize> {
     let error = |error: &'a TxnError| api::TxnError { op_index: error.operation, what: (&*error.reason).into() };
     match outcome {
-        Ok(results) => api::TxnResponse { results: Some(Results { results, datacenter }), errors: None },
+        Ok(results) => {
+            // All of them together would take several times the memory of their JSON.
+            let results = encode::lazy_list(results.iter().map(move |result| shown(result, datacenter)));
+            api::TxnResponse { results: Some(results), errors: None }
+        }
         Err(errors) => api::TxnResponse { results: None, errors: Some(errors.iter().map(error).collect()) },
     }
 }
