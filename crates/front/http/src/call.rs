@@ -283,7 +283,7 @@ impl Call {
             ));
         }
         let options = self.options()?;
-        let age_max = self.server.in_force().terms.discovery_max_stale;
+        let age_max = self.server.in_force().terms.limits.discovery_max_stale;
         let is_chosen = options.consistency != Consistency::Default || options.cached || self.parameters.has("leader");
         if is_chosen || age_max.is_zero() {
             return Ok(options);

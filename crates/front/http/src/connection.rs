@@ -66,7 +66,7 @@ fn step(server: &Arc<Shared>, state: Detached, peer: Peer) -> BoxFuture<'_, Opti
 
 /// Starts TLS where it is spoken.
 async fn begin(server: &Shared, arrival: Arrival, peer: Peer) -> Option<Stream> {
-    let handshake_timeout = server.in_force().terms.handshake_timeout;
+    let handshake_timeout = server.in_force().terms.limits.handshake_timeout;
     match tokio::time::timeout(handshake_timeout, arrival.open()).await {
         Ok(Ok(stream)) => return Some(stream),
         Ok(Err(error)) => {

@@ -66,7 +66,7 @@ pub use origins::{InvalidOrigin, Origin};
 pub use routes::{Needs, described as routes};
 pub use rules::is_header;
 pub use server::Server;
-pub use settings::{Settings, Terms, Ui};
+pub use settings::{Limits, Settings, Terms, Ui};
 pub use stream::Listener;
 pub use ui_files::UiFiles;
 

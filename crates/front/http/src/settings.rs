@@ -10,10 +10,14 @@ use crate::networks::Network;
 use crate::origins::Origin;
 use crate::ui_files::UiFiles;
 
-/// The terms for requests. They can be replaced while the server runs
-/// ([`Server::set_terms`](crate::Server::set_terms)).
-#[derive(Clone, Debug, PartialEq)]
-pub struct Terms {
+/// What requests may ask for, and how long they may wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// The most concurrent connections of one client, by address; an IPv6 client is a /64. Further ones are answered
+    /// 429 and closed.
+    pub connections_per_client_max: usize,
+    /// How long a TLS handshake may take.
+    pub handshake_timeout: Duration,
     /// The largest value of a key in bytes. Each is one log entry, and heartbeats wait for large ones: beyond a few
     /// MiB, leadership is lost under load.
     pub kv_value_bytes_max: usize,
@@ -21,19 +25,46 @@ pub struct Terms {
     pub txn_body_bytes_max: usize,
     /// The most operations in one transaction. Consul 1.13 allows 64, newer versions 128.
     pub txn_operations_max: usize,
-    /// The shortest time-to-live of a session.
-    pub session_ttl_min: GoDuration,
+    /// The shortest time-to-live of a session. Shorter ones need more renewals.
+    pub session_ttl_min: Duration,
+    /// The default wait of a blocking query; never above `wait_max`.
+    pub wait_default: Duration,
     /// The longest wait of a blocking query; longer ones are shortened to it.
     pub wait_max: Duration,
-    /// The default wait of a blocking query.
-    pub wait_default: Duration,
     /// How old answers about services and nodes may be if a request doesn't say. Zero disallows stale answers.
     pub discovery_max_stale: Duration,
-    /// The most concurrent connections of one client, by address; an IPv6 client is a /64. Further ones are answered
-    /// 429 and closed.
-    pub connections_per_client_max: usize,
-    /// How long a TLS handshake may take.
-    pub handshake_timeout: Duration,
+}
+
+impl Limits {
+    /// The shortest time-to-live of a session in whole milliseconds, and the longest: a day, as in Consul.
+    pub fn session_ttls(&self) -> (GoDuration, GoDuration) {
+        (GoDuration::from_ms(self.session_ttl_min.as_millis() as u64), GoDuration(24 * 3_600 * GoDuration::SECOND.0))
+    }
+}
+
+impl Default for Limits {
+    /// Consul's limits.
+    fn default() -> Self {
+        Self {
+            kv_value_bytes_max: 512 * 1024,
+            txn_body_bytes_max: 512 * 1024,
+            txn_operations_max: 128,
+            session_ttl_min: Duration::from_secs(10),
+            wait_max: Duration::from_secs(600),
+            wait_default: Duration::from_secs(300),
+            discovery_max_stale: Duration::ZERO,
+            connections_per_client_max: 200,
+            handshake_timeout: Duration::from_secs(5),
+        }
+    }
+}
+
+/// The terms for requests. They can be replaced while the server runs
+/// ([`Server::set_terms`](crate::Server::set_terms)).
+#[derive(Clone, Debug, PartialEq)]
+pub struct Terms {
+    /// What requests may ask for.
+    pub limits: Limits,
     /// The largest head of a request in bytes, line and headers; larger ones are answered 431. Open connections keep
     /// their limit. Each connection may hold this much memory until the head is complete: 50 MB for the 200 connections
     /// of a client.
@@ -59,18 +90,9 @@ pub struct Terms {
 }
 
 impl Default for Terms {
-    /// Consul's limits where it has them.
     fn default() -> Self {
         Self {
-            kv_value_bytes_max: 512 * 1024,
-            txn_body_bytes_max: 512 * 1024,
-            txn_operations_max: 128,
-            session_ttl_min: GoDuration(10 * GoDuration::SECOND.0),
-            wait_max: Duration::from_secs(600),
-            wait_default: Duration::from_secs(300),
-            discovery_max_stale: Duration::ZERO,
-            connections_per_client_max: 200,
-            handshake_timeout: Duration::from_secs(5),
+            limits: Limits::default(),
             // The longest path with a few long headers. Go's server allows 1 MiB, but Consul's API never needs that.
             head_bytes_max: 256 << 10,
             response_headers: BTreeMap::new(),
@@ -115,8 +137,6 @@ pub struct Settings {
     pub translates_addresses: bool,
     /// The largest body of all other requests except snapshots, in bytes.
     pub body_bytes_max: usize,
-    /// The longest time-to-live of a session.
-    pub session_ttl_max: GoDuration,
     /// The most concurrent connections. Further ones are answered 429 and closed. Each takes up to 20 KiB while in use,
     /// 4 KiB while parked, and always a file descriptor.
     pub connections_max: usize,
@@ -160,7 +180,6 @@ pub struct Ui {
 impl Default for Settings {
     /// Consul's limits where it has them.
     fn default() -> Self {
-        const DAY: i64 = 24 * 3_600;
         Self {
             node_name: String::new(),
             node_id: String::new(),
@@ -175,7 +194,6 @@ impl Default for Settings {
             pretty_always: false,
             translates_addresses: false,
             body_bytes_max: 4 * 1024 * 1024,
-            session_ttl_max: GoDuration(DAY * GoDuration::SECOND.0),
             connections_max: 32_768,
             parked_queries_max: 32_768,
             head_timeout: Duration::from_secs(10),

@@ -111,7 +111,7 @@ impl Shared {
             gauges: Gauges::new(&metrics, &node),
             connections: AtomicUsize::new(0),
             connections_gauge: metrics.gauge("quorate.http.connections"),
-            clients: Arc::new(Clients::new(terms.connections_per_client_max)),
+            clients: Arc::new(Clients::new(terms.limits.connections_per_client_max)),
             streams: Arc::new(Clients::new(settings.parked_queries_max / STREAMS_SHARE)),
             in_force: ArcSwap::from_pointee(InForce::new(terms)),
             node,
@@ -123,7 +123,7 @@ impl Shared {
 
     /// Applies new terms from now on.
     pub(crate) fn set_terms(&self, terms: Terms) {
-        self.clients.set_max(terms.connections_per_client_max);
+        self.clients.set_max(terms.limits.connections_per_client_max);
         self.in_force.store(Arc::new(InForce::new(terms)));
     }
 
@@ -183,7 +183,7 @@ impl Shared {
         const ANSWERING: Duration = Duration::from_millis(20);
         let in_force = self.in_force();
         let asked_for = asked_for.map(GoDuration::to_std).filter(|wait| !wait.is_zero());
-        let wait = asked_for.unwrap_or(in_force.terms.wait_default).min(in_force.terms.wait_max);
+        let wait = asked_for.unwrap_or(in_force.terms.limits.wait_default).min(in_force.terms.limits.wait_max);
         let jitter_max = (wait / JITTER_SHARE).saturating_sub(ANSWERING);
         let jitter = match u64::try_from(jitter_max.as_micros()) {
             Ok(limit @ 1..) => self.node.host().random.below(limit),

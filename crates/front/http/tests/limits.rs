@@ -4,11 +4,12 @@ use crate::support;
 use std::time::Duration;
 
 use crate::support::{Client, settings, start, start_on};
-use quorate_http::{Settings, Terms};
+use quorate_http::{Limits, Settings, Terms};
 
 #[tokio::test]
 async fn values_have_a_limit() {
-    let running = start_on(settings(), Terms { kv_value_bytes_max: 1_000, ..Terms::default() }).await;
+    let limits = Limits { kv_value_bytes_max: 1_000, ..Limits::default() };
+    let running = start_on(settings(), Terms { limits, ..Terms::default() }).await;
     let mut client = Client::connect(running.address).await;
     assert_eq!(client.ask("PUT /v1/kv/a", &[b'x'; 1_000]).await.status, "200 OK");
     assert_eq!(client.ask("GET /v1/kv/a?raw", b"").await.body, [b'x'; 1_000]);
@@ -33,7 +34,8 @@ async fn values_have_a_limit() {
 
 #[tokio::test]
 async fn a_body_sent_without_waiting_for_continue_is_refused_properly() {
-    let running = start_on(settings(), Terms { kv_value_bytes_max: 1_000, ..Terms::default() }).await;
+    let limits = Limits { kv_value_bytes_max: 1_000, ..Limits::default() };
+    let running = start_on(settings(), Terms { limits, ..Terms::default() }).await;
     let mut client = Client::connect(running.address).await;
     let head = "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\nExpect: 100-continue\r\n\r\n";
     client.send_raw(head.as_bytes()).await;
@@ -90,8 +92,8 @@ async fn a_list_of_checks_has_a_limit() {
 
 #[tokio::test]
 async fn transactions_have_limits() {
-    let terms = Terms { txn_operations_max: 2, txn_body_bytes_max: 600_000, ..Terms::default() };
-    let running = start_on(settings(), terms).await;
+    let limits = Limits { txn_operations_max: 2, txn_body_bytes_max: 600_000, ..Limits::default() };
+    let running = start_on(settings(), Terms { limits, ..Terms::default() }).await;
     let mut client = Client::connect(running.address).await;
     let get = r#"{"KV":{"Verb":"get-tree","Key":"a"}}"#;
     let answer = client.ask("PUT /v1/txn", format!("[{get},{get}]").as_bytes()).await;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::support::{Client, settings, start, start_on, start_on_host};
 use quorate_base::Host;
 use quorate_base::host::WallClock;
-use quorate_http::{Settings, Terms};
+use quorate_http::{Limits, Settings, Terms};
 
 #[tokio::test]
 async fn request_lines_may_have_any_byte_except_spaces_and_controls() {
@@ -210,8 +210,8 @@ async fn the_date_follows_a_clock_that_is_stepped_back() {
 
 #[tokio::test]
 async fn the_catalog_may_be_configured_to_answer_with_older_states() {
-    let terms = Terms { discovery_max_stale: Duration::from_secs(5), ..Terms::default() };
-    let running = start_on(settings(), terms).await;
+    let limits = Limits { discovery_max_stale: Duration::from_secs(5), ..Limits::default() };
+    let running = start_on(settings(), Terms { limits, ..Terms::default() }).await;
     let mut client = Client::connect(running.address).await;
     for (path, consistency) in [
         ("/v1/health/service/consul", "stale"),

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_agent::CheckSettings;
-use quorate_http::Terms;
+use quorate_http::{Limits, Terms};
 
 use super::definition::Definition;
 use super::definitions::Definitions;
@@ -53,7 +53,6 @@ pub use self::failover::{ApiSettings, ConsulSettings, FailoverSettings, LeaseSet
 pub use self::federation::{FederationSettings, WanSettings};
 pub use self::gossip::GossipSettings;
 pub use self::http::{HttpSettings, HttpTimeouts, SocketAccess};
-pub use self::limits::Limits;
 pub use self::node_tls::NodeTls;
 pub use self::peers::PeerSettings;
 pub use self::process::level_by_name;
@@ -90,6 +89,11 @@ pub struct Settings {
     pub addresses: Addresses,
     /// What requests may ask for.
     pub limits: Limits,
+    /// How long a deleted key's tombstone is kept; 15 min by default. A watcher that is away for longer gets one
+    /// spurious answer; a long TTL holds memory after mass deletes.
+    pub tombstone_ttl: Duration,
+    /// The rates of reads and writes that a server accepts; unlimited by default.
+    pub request_limits: quorate_node::RequestLimits,
     /// The multiplier for Raft's time-outs, 1 to 10. With 1 a dead leader is noticed soonest, and a busy machine is
     /// soonest mistaken for a dead one. Consul's default is 5, and 1 in development.
     pub raft_multiplier: u32,
@@ -206,6 +210,8 @@ pub(super) fn resolve(
     let http = resolver.http_settings(sockets);
     let ui = resolver.ui();
     let limits = resolver.limits();
+    let tombstone_ttl = resolver.duration("tombstone_ttl", Duration::from_secs(15 * 60));
+    let request_limits = resolver.request_limits();
     resolver.warn_of_watches(&definitions, &limits);
     let default_multiplier = if is_dev { 1 } else { 5 };
     let raft_multiplier = resolver.number("performance.raft_multiplier", default_multiplier, 1..=10);
@@ -245,6 +251,8 @@ pub(super) fn resolve(
         node,
         addresses,
         limits,
+        tombstone_ttl,
+        request_limits,
         raft_multiplier: raft_multiplier as u32,
         http_thread,
         drain,

@@ -6,7 +6,6 @@ mod adoption;
 use std::path::Path;
 use std::sync::Arc;
 
-use quorate_base::duration::GoDuration;
 use quorate_base::{Host, text_file};
 use quorate_config::{Settings, version};
 use quorate_consul_interop::{ConsulDatacenters, Interop};
@@ -81,10 +80,7 @@ fn port_settings(settings: &Settings, tls: &Arc<Tls>) -> PortSettings {
     PortSettings {
         wait_default: limits.wait_default,
         wait_max: limits.wait_max,
-        session_ttls: (
-            GoDuration::from_ms(limits.session_ttl_min.as_millis() as u64),
-            quorate_http::Settings::default().session_ttl_max,
-        ),
+        session_ttls: limits.session_ttls(),
         consul_version: version::CONSUL_API,
         request_bytes_max: proposal_bytes_max(limits),
         tls: tls.clone(),

@@ -30,7 +30,7 @@ use quorate_config::definitions::Definitions;
 use quorate_config::keys::{is_for_bootstrap, is_reloaded, needs_manual_reload};
 use quorate_config::merge::Merged;
 use quorate_config::network::Machine;
-use quorate_config::settings::{HttpSettings, Limits, ProcessSettings, TelemetrySettings};
+use quorate_config::settings::{HttpSettings, ProcessSettings, TelemetrySettings};
 use quorate_config::{self as config, Configuration, Purpose, Settings, Treatment};
 
 /// The reloaded keys that limit how large a write may be.
@@ -91,8 +91,8 @@ impl Changeable {
             enable_local_scripts: now.checks.enable_local_scripts,
             ..fresh.checks
         };
-        let before = now.limits.clone();
-        now.limits = Limits { tombstone_ttl: before.tombstone_ttl, ..fresh.limits };
+        now.request_limits = fresh.request_limits;
+        let before = std::mem::replace(&mut now.limits, fresh.limits);
         if !self.sizes {
             now.limits.kv_value_bytes_max = before.kv_value_bytes_max;
             now.limits.txn_body_bytes_max = before.txn_body_bytes_max;
@@ -335,7 +335,7 @@ impl Reloader {
         let Parts { log, server, agent, node, consul, telemetry, .. } = &self.parts;
         log.set_level(self.current.log.level);
         server.set_terms(terms(&self.current));
-        node.set_request_limits(self.current.limits.requests);
+        node.set_request_limits(self.current.request_limits);
         node.leader().set_registration(registration::of_agent(&self.current, node.status().id));
         agent.set_settings(local::agent_settings(&self.current, node));
         consul.reload(&self.current, &self.parts.node_tls);

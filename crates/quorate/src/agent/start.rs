@@ -267,7 +267,7 @@ async fn start_node(
     let listening = Host { network: ports.network.clone(), ..host.clone() };
     let (node, cluster, consul) =
         Consul::start_node(settings, config, cluster, calling_host(settings, host), &listening).await?;
-    node.set_request_limits(settings.limits.requests);
+    node.set_request_limits(settings.request_limits);
     last_seen::start(settings, &node);
     if let Some(reason) = &ports.closed {
         warn!(

@@ -8,16 +8,15 @@ use std::time::Duration;
 
 use quorate_auth::SystemWeb;
 use quorate_base::Account;
-use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
-use quorate_http::{Ui, UiFiles};
+use quorate_http::{Limits, Ui, UiFiles};
 use quorate_node::{AclConfig, AgentTokens, Config, ConsensusConfig};
 use quorate_protocol::NodeId;
 use quorate_state::Autopilot;
 
 use super::{listening, open_files, registration};
 use quorate_config::Settings;
-use quorate_config::settings::{AutopilotSettings, Limits, Mode};
+use quorate_config::settings::{AutopilotSettings, Mode};
 use quorate_config::version;
 
 /// The minimum election time-out per unit of `raft_multiplier`, in milliseconds.
@@ -68,7 +67,7 @@ pub(super) fn node_config(
         primary_datacenter: settings.federation.primary.clone(),
         registration: registration::of_agent(settings, id),
         autopilot: autopilot(&settings.cluster.autopilot),
-        tombstone_ttl_ms: settings.limits.tombstone_ttl.as_millis() as u64,
+        tombstone_ttl_ms: settings.tombstone_ttl.as_millis() as u64,
         watches_max: PARKED_MAX + KEPT_ANSWERS_MAX,
         account: Account::new(CLIENT_MEMORY_BYTES_MAX, &metrics),
         parked_max: PARKED_MAX,
@@ -151,17 +150,8 @@ pub(super) fn http_settings(settings: &Settings, id: NodeId, file_limit: Option<
 
 /// The part of the HTTP settings that a reload may change.
 pub(super) fn terms(settings: &Settings) -> quorate_http::Terms {
-    let limits = &settings.limits;
     quorate_http::Terms {
-        kv_value_bytes_max: limits.kv_value_bytes_max,
-        txn_body_bytes_max: limits.txn_body_bytes_max,
-        txn_operations_max: limits.txn_operations_max,
-        session_ttl_min: GoDuration::from_ms(limits.session_ttl_min.as_millis() as u64),
-        wait_default: limits.wait_default,
-        wait_max: limits.wait_max,
-        discovery_max_stale: limits.discovery_max_stale,
-        connections_per_client_max: limits.connections_per_client_max,
-        handshake_timeout: limits.handshake_timeout,
+        limits: settings.limits,
         head_bytes_max: settings.http.head_bytes_max,
         response_headers: settings.http.response_headers.clone(),
         blocked_paths: settings.http.blocked_paths.clone(),

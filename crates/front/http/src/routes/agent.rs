@@ -19,6 +19,7 @@ pub(super) async fn agent_self(call: Call) -> Result<Outcome, Refused> {
     let datacenter = call.server.node.datacenter();
     let member = member_named(&call, &settings.node_name).await?;
     let pool = statistics(&call).await?;
+    let (session_ttl_min, _) = in_force.terms.limits.session_ttls();
     let answer = api::AgentSelf {
         config: api::AgentConfig {
             datacenter: datacenter.into(),
@@ -30,7 +31,7 @@ pub(super) async fn agent_self(call: Call) -> Result<Outcome, Refused> {
             version: (&*settings.consul_version).into(),
             build_date: (&*settings.build_date).into(),
             quorate_version: (&*settings.quorate_version).into(),
-            session_ttl_min: Some(in_force.terms.session_ttl_min.0),
+            session_ttl_min: Some(session_ttl_min.0),
         },
         debug_config: debug_config(&call, &in_force.terms, member.as_ref()),
         coordinate: Some(pool.coordinate.into()),
@@ -60,12 +61,12 @@ fn debug_config(
         ("AdvertiseAddrLAN", json!(settings.advertise_address)),
         ("Datacenter", json!(datacenter)),
         ("DataDir", json!(settings.data_directory)),
-        ("DefaultQueryTime", json!(go_text(terms.wait_default))),
+        ("DefaultQueryTime", json!(go_text(terms.limits.wait_default))),
         ("DevMode", json!(settings.pretty_always)),
         // Whether there are pprof routes. Consul's `debug` command does not start without this key.
         ("EnableDebug", json!(false)),
-        ("KVMaxValueSize", json!(terms.kv_value_bytes_max)),
-        ("MaxQueryTime", json!(go_text(terms.wait_max))),
+        ("KVMaxValueSize", json!(terms.limits.kv_value_bytes_max)),
+        ("MaxQueryTime", json!(go_text(terms.limits.wait_max))),
         ("NodeID", json!(settings.node_id)),
         ("NodeName", json!(settings.node_name)),
         ("PrimaryDatacenter", json!(call.server.node.primary_datacenter())),
@@ -74,8 +75,8 @@ fn debug_config(
         ("SerfPortLAN", json!(settings.gossip_port)),
         ("ServerMode", json!(call.server.node.is_server())),
         ("ServerPort", json!(settings.server_port)),
-        ("SessionTTLMin", json!(terms.session_ttl_min.to_string())),
-        ("TxnMaxReqLen", json!(terms.txn_body_bytes_max)),
+        ("SessionTTLMin", json!(terms.limits.session_ttls().0.to_string())),
+        ("TxnMaxReqLen", json!(terms.limits.txn_body_bytes_max)),
         ("Version", json!(settings.consul_version)),
     ];
     terms.debug_config.clone().into_iter().chain(entries).map(|(name, value)| (name.into(), value)).collect()

@@ -80,7 +80,7 @@ pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
 
 /// Reads the value of a key.
 pub(super) async fn take_value(call: &mut Call) -> Result<Bytes, Refused> {
-    let bytes_max = call.server.in_force().terms.kv_value_bytes_max;
+    let bytes_max = call.server.in_force().terms.limits.kv_value_bytes_max;
     call.take_body(bytes_max, Some("kv_max_value_size")).await
 }
 

@@ -58,8 +58,8 @@ pub(super) async fn create(mut call: Call) -> Result<Outcome, Refused> {
     };
     // Consul's servers enforce their own bounds, which this agent's configuration doesn't repeat.
     let is_consuls = call.server.node.is_served_by_consul(&call.remote_datacenter().unwrap_or_default());
-    let ttl_min = (!is_consuls).then(|| call.server.in_force().terms.session_ttl_min);
-    let session = session_of(wanted, id, &call.server.settings, ttl_min)?;
+    let ttl_bounds = (!is_consuls).then(|| call.server.in_force().terms.limits.session_ttls());
+    let session = session_of(wanted, id, &call.server.settings, ttl_bounds)?;
     let _timer = call.server.timers.session_apply.start();
     match super::propose(&call, Operation::SessionCreate(session)).await? {
         Response::Session(id) => Ok(Outcome::Ready(call.json(&SessionCreated { id: id.to_string().into() }))),
@@ -73,7 +73,7 @@ fn session_of(
     wanted: SessionCreate,
     id: SessionId,
     settings: &Settings,
-    ttl_min: Option<GoDuration>,
+    ttl_bounds: Option<(GoDuration, GoDuration)>,
 ) -> Result<Session, Refused> {
     let node = wanted.node.unwrap_or_else(|| settings.node_name.clone());
     if node.is_empty() {
@@ -81,8 +81,7 @@ fn session_of(
     }
     let behavior =
         validate::session_behavior(wanted.behavior.as_deref().unwrap_or_default()).map_err(Refused::internal)?;
-    let bounds = ttl_min.map(|min| (min, settings.session_ttl_max));
-    let ttl = validate::session_ttl(&wanted.ttl, bounds).map_err(Refused::internal)?;
+    let ttl = validate::session_ttl(&wanted.ttl, ttl_bounds).map_err(Refused::internal)?;
     let LockDelay(lock_delay) = wanted.lock_delay.unwrap_or(LockDelay(DEFAULT_LOCK_DELAY));
     let reference = |check: ServiceCheck| ServiceCheckReference { id: check.id, namespace: check.namespace };
     let (node_checks, checks) = node_checks(wanted.node_checks, wanted.checks);
@@ -163,7 +162,7 @@ mod tests {
         let settings = Settings { node_name: "n1".into(), ..Settings::default() };
         let wanted = go_json::from_slice(body.as_bytes()).unwrap();
         let id = SessionId::new(uuid::Uuid::from_u128(1)).unwrap();
-        session_of(wanted, id, &settings, Some(GoDuration(10 * GoDuration::SECOND.0)))
+        session_of(wanted, id, &settings, Some(crate::settings::Limits::default().session_ttls()))
             .map_err(|refused| refused.text.into_owned())
     }
 

@@ -16,13 +16,13 @@ use crate::call::Call;
 use crate::encode;
 use crate::go::quote;
 use crate::reply::{self, Outcome, Refused, Reply};
-use crate::settings::Terms;
+use crate::settings::Limits;
 use crate::views;
 
 pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
     let body = take_body(&mut call).await?;
-    let terms = call.server.in_force().terms.clone();
-    let mut txn = call.server.decode(body, move |body| decode(body, &terms)).await?;
+    let limits = call.server.in_force().terms.limits;
+    let mut txn = call.server.decode(body, move |body| decode(body, &limits)).await?;
     if !call.server.node.uses_consul_servers() {
         forget_service_names(&mut txn);
     }
@@ -46,15 +46,15 @@ fn forget_service_names(txn: &mut Txn) {
     }
 }
 
-fn decode(body: &[u8], terms: &Terms) -> Result<Txn, Refused> {
+fn decode(body: &[u8], limits: &Limits) -> Result<Txn, Refused> {
     let api::TxnOperations(wanted) =
         go_json::from_slice(body).map_err(|error| Refused::bad_request(format!("Failed to parse body: {error}")))?;
-    let most = terms.txn_operations_max;
+    let most = limits.txn_operations_max;
     if wanted.len() > most {
         let text = format!("Transaction contains too many operations ({} > {most})", wanted.len());
         return Err(Refused::too_large(text));
     }
-    convert(wanted, terms)
+    convert(wanted, limits)
 }
 
 /// Encodes the answer, on a different thread if it may be long.
@@ -136,19 +136,17 @@ fn reply(body: Vec<u8>, failed: bool) -> Reply {
 }
 
 async fn take_body(call: &mut Call) -> Result<Bytes, Refused> {
-    let bytes_max = {
-        let in_force = call.server.in_force();
-        in_force.terms.txn_body_bytes_max.max(in_force.terms.kv_value_bytes_max)
-    };
+    let limits = call.server.in_force().terms.limits;
+    let bytes_max = limits.txn_body_bytes_max.max(limits.kv_value_bytes_max);
     call.take_body(bytes_max, Some("txn_max_req_len")).await
 }
 
-fn convert(wanted: Vec<api::TxnOperation>, terms: &Terms) -> Result<Txn, Refused> {
+fn convert(wanted: Vec<api::TxnOperation>, limits: &Limits) -> Result<Txn, Refused> {
     let mut converted = Txn::default();
     // If an operation has several parts, the first is used. An empty operation is skipped and not numbered.
     for wanted in wanted {
         let (operation, writes) = if let Some(kv) = wanted.kv {
-            let most = terms.kv_value_bytes_max;
+            let most = limits.kv_value_bytes_max;
             let length = kv.value.as_ref().map_or(0, |value| value.0.len());
             if length > most {
                 let key = quote(&kv.key);
@@ -235,7 +233,7 @@ mod tests {
     use super::*;
 
     fn converted(body: &str) -> Txn {
-        decode(body.as_bytes(), &Terms::default()).unwrap()
+        decode(body.as_bytes(), &Limits::default()).unwrap()
     }
 
     #[test]
@@ -259,9 +257,9 @@ mod tests {
 
     #[test]
     fn values_have_the_same_limit_as_in_the_key_store() {
-        let terms = Terms { kv_value_bytes_max: 3, ..Terms::default() };
+        let limits = Limits { kv_value_bytes_max: 3, ..Limits::default() };
         let body = r#"[{"KV":{"Verb":"set","Key":"a","Value":"YWJjZA=="}}]"#;
-        let refused = decode(body.as_bytes(), &terms).unwrap_err();
+        let refused = decode(body.as_bytes(), &limits).unwrap_err();
         assert_eq!((refused.status.as_u16(), &*refused.text), (413, r#"Value for key "a" is too large (4 > 3 bytes)"#));
     }
 }

@@ -1,72 +1,39 @@
 //! What requests may ask for, and how long they may wait.
 
-use std::time::Duration;
-
+use quorate_http::Limits;
 use quorate_node::RequestLimits;
 
 use super::{Resolver, SIZE_LIMIT_MAX};
 
-/// What requests may ask for.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Limits {
-    /// The limit on concurrent connections per client address; 200 by default. The processes on one machine share them.
-    pub connections_per_client_max: usize,
-    /// How long a client may take to begin TLS; 5 s by default.
-    pub handshake_timeout: Duration,
-    /// The largest value of a key in bytes; 512 KiB by default. Each is one entry of the log: megabytes delay
-    /// heartbeats.
-    pub kv_value_bytes_max: usize,
-    /// The largest body of a transaction in bytes; 512 KiB by default, never below the above.
-    pub txn_body_bytes_max: usize,
-    /// The most operations of a transaction; 128 by default.
-    pub txn_operations_max: usize,
-    /// The shortest time-to-live of a session; 10 s by default. Shorter ones need more renewals.
-    pub session_ttl_min: Duration,
-    /// The default wait of a blocking query; 5 min by default, never above `wait_max`.
-    pub wait_default: Duration,
-    /// The longest that a blocking query may wait; 10 min by default.
-    pub wait_max: Duration,
-    /// How stale answers about services and nodes may be if a request doesn't say. With 0, the default, stale answers
-    /// are not allowed.
-    pub discovery_max_stale: Duration,
-    /// How long a deleted key's tombstone is kept; 15 min by default. A watcher that is away for longer gets one
-    /// spurious answer; a long TTL holds memory after mass deletes.
-    pub tombstone_ttl: Duration,
-    /// The rates of reads and writes that a server accepts; unlimited by default.
-    pub requests: RequestLimits,
-}
-
 /// The upper bound for operations per transaction: applying a transaction blocks all other writes.
 const TXN_OPERATIONS_LIMIT_MAX: i64 = 65_536;
 
-/// How many connections a client may have unless the configuration says; Consul's default.
-const CONNECTIONS_PER_CLIENT: i64 = 200;
-
 impl Resolver<'_> {
     pub(super) fn limits(&self) -> Limits {
-        let size = |path| self.number(path, 512 * 1024, 1..=SIZE_LIMIT_MAX) as usize;
-        let kv_value_bytes_max = size("limits.kv_max_value_size");
-        let session_ttl_min = self.nonzero_duration("session_ttl_min", Duration::from_secs(10));
-        let wait_max = self.duration("max_query_time", Duration::from_secs(600));
-        let wait_default = self.duration("default_query_time", Duration::from_secs(300)).min(wait_max);
-        let per_client = self.number("limits.http_max_conns_per_client", CONNECTIONS_PER_CLIENT, i64::MIN..=i64::MAX);
+        let defaults = Limits::default();
+        let number = |path, default: usize, max: i64| self.number(path, default as i64, 1..=max) as usize;
+        let kv_value_bytes_max = number("limits.kv_max_value_size", defaults.kv_value_bytes_max, SIZE_LIMIT_MAX);
+        let session_ttl_min = self.nonzero_duration("session_ttl_min", defaults.session_ttl_min);
+        let wait_max = self.duration("max_query_time", defaults.wait_max);
+        let wait_default = self.duration("default_query_time", defaults.wait_default).min(wait_max);
+        let per_client_default = defaults.connections_per_client_max as i64;
+        let per_client = self.number("limits.http_max_conns_per_client", per_client_default, i64::MIN..=i64::MAX);
         Limits {
             // As in Consul, zero or a negative value means no limit.
             connections_per_client_max: usize::try_from(per_client).ok().filter(|max| *max > 0).unwrap_or(usize::MAX),
-            handshake_timeout: self.duration("limits.https_handshake_timeout", Duration::from_secs(5)),
+            handshake_timeout: self.duration("limits.https_handshake_timeout", defaults.handshake_timeout),
             kv_value_bytes_max,
-            txn_body_bytes_max: size("limits.txn_max_req_len").max(kv_value_bytes_max),
-            txn_operations_max: self.number("limits.txn_max_ops", 128, 1..=TXN_OPERATIONS_LIMIT_MAX) as usize,
+            txn_body_bytes_max: number("limits.txn_max_req_len", defaults.txn_body_bytes_max, SIZE_LIMIT_MAX)
+                .max(kv_value_bytes_max),
+            txn_operations_max: number("limits.txn_max_ops", defaults.txn_operations_max, TXN_OPERATIONS_LIMIT_MAX),
             session_ttl_min,
             wait_default,
             wait_max,
-            discovery_max_stale: self.max_stale("discovery_max_stale", Duration::ZERO),
-            tombstone_ttl: self.duration("tombstone_ttl", Duration::from_secs(15 * 60)),
-            requests: self.request_limits(),
+            discovery_max_stale: self.max_stale("discovery_max_stale", defaults.discovery_max_stale),
         }
     }
 
-    fn request_limits(&self) -> RequestLimits {
+    pub(super) fn request_limits(&self) -> RequestLimits {
         const MODE: &str = "limits.request_limits.mode";
         const READ_RATE: &str = "limits.request_limits.read_rate";
         const WRITE_RATE: &str = "limits.request_limits.write_rate";
