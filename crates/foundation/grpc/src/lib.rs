@@ -19,17 +19,6 @@ const REASON: &str = "grpc-message";
 /// Everything except the unreserved characters of a URL.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-/// Why a message is refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum FrameError {
-    /// The prefix marks the message as compressed.
-    #[error("compressed messages are not supported")]
-    Compressed,
-    /// The prefix announces a length (first) above the limit (second).
-    #[error("a message of {0} bytes is longer than the limit of {1}")]
-    TooLong(usize, usize),
-}
-
 /// Appends a message with its prefix. The message must be shorter than 4 GiB.
 pub fn put_message(out: &mut Vec<u8>, message: &[u8]) {
     out.push(0);
@@ -37,25 +26,18 @@ pub fn put_message(out: &mut Vec<u8>, message: &[u8]) {
     out.extend_from_slice(message);
 }
 
-/// Takes the first message, or nothing if it is incomplete. The limit applies as soon as the prefix has arrived.
-pub fn take_message<'a>(bytes: &mut &'a [u8], bytes_max: usize) -> Result<Option<&'a [u8]>, FrameError> {
-    let Some((prefix, rest)) = bytes.split_first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
-    let [compressed, length @ ..] = *prefix;
-    let length = u32::from_be_bytes(length) as usize;
-    if compressed != 0 {
-        return Err(FrameError::Compressed);
-    }
-    if length > bytes_max {
-        return Err(FrameError::TooLong(length, bytes_max));
-    }
-    let Some((message, rest)) = rest.split_at_checked(length) else { return Ok(None) };
+/// Takes the first message, or nothing if it is incomplete or compressed.
+pub fn take_message<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let (prefix, rest) = bytes.split_first_chunk::<PREFIX_BYTES>()?;
+    let [0, length @ ..] = *prefix else { return None };
+    let (message, rest) = rest.split_at_checked(u32::from_be_bytes(length) as usize)?;
     *bytes = rest;
-    Ok(Some(message))
+    Some(message)
 }
 
 /// The message in a complete body. `None` unless there is exactly one, without compression.
 pub fn only_message(mut body: &[u8]) -> Option<&[u8]> {
-    let message = take_message(&mut body, usize::MAX).ok()??;
+    let message = take_message(&mut body)?;
     body.is_empty().then_some(message)
 }
 
@@ -101,9 +83,9 @@ mod tests {
     fn a_message_is_taken_once_it_is_complete() {
         let mut rest: &[u8] = &[0, 0, 0, 0, 1, 7, 0, 0, 0, 0, 2, 8];
         assert_eq!(only_message(rest), None);
-        assert_eq!(take_message(&mut rest, 2), Ok(Some(&[7_u8][..])));
-        assert_eq!(take_message(&mut rest, 2), Ok(None));
-        assert_eq!(take_message(&mut rest, 1), Err(FrameError::TooLong(2, 1)));
+        assert_eq!(take_message(&mut rest), Some(&[7_u8][..]));
+        assert_eq!(take_message(&mut rest), None);
+        assert_eq!(only_message(&[1, 0, 0, 0, 0]), None, "it is compressed");
     }
 
     #[test]

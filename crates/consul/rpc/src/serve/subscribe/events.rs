@@ -127,7 +127,7 @@ mod tests {
             }
             words.join(" ")
         };
-        std::iter::from_fn(|| take_message(&mut messages, usize::MAX).unwrap()).map(line).collect()
+        std::iter::from_fn(|| take_message(&mut messages)).map(line).collect()
     }
 
     #[test]
