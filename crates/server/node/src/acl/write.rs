@@ -17,10 +17,9 @@ type Written = Result<Option<AclEntry>, Refusal>;
 
 /// Commits a change, and returns the entry that it wrote.
 pub(crate) async fn commit(leader: Leading<'_>, operation: AclOperation) -> Written {
-    match leader.commit(&Operation::Acl(operation)).await?? {
+    match leader.commit(&Operation::Acl(operation)).await? {
         Response::Acl(entry) => Ok(Some(entry)),
         Response::Done => Ok(None),
-        Response::Refused(refusal) => Err(refusal.into()),
         other => Err(unexpected(&other)),
     }
 }

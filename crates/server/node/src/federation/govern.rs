@@ -13,7 +13,7 @@ use crate::acl::AgentToken;
 use crate::routing::link::Link;
 use crate::routing::members::Member;
 use crate::routing::{LeaderWait, next_try};
-use crate::server::refused;
+use crate::server::accepted;
 
 /// The most replicated prefixes. Each has a request waiting at its owner, from every other datacenter.
 const PREFIXES_MAX: usize = 64;
@@ -37,7 +37,7 @@ impl Datacenters {
         self.until(&[Topic::Federation], SPREADING, |state| state.federation().is_some() || self.links().is_empty())
             .await;
         if let Some(newer) = self.newer_federation() {
-            _ = leader.commit(&self.adoption(newer)).await?;
+            _ = leader.server.commit(&self.adoption(newer), None, wait).await?;
         }
         let own = self.store.published().federation().filter(|it| !it.has_removed(&self.local.datacenter)).cloned();
         own.ok_or_else(|| {
@@ -102,7 +102,7 @@ impl Datacenters {
 
     /// Returns false if a different change came first.
     async fn commit(&self, federation: Federation, wait: LeaderWait) -> Result<bool, Refusal> {
-        match self.role.commit(&self.adoption(federation), None, wait).await?.unwrap_or_else(refused) {
+        match accepted(self.role.commit(&self.adoption(federation), None, wait).await?)? {
             Response::Flag(is_adopted) => Ok(is_adopted),
             other => Err(unexpected(&other)),
         }

@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout_at};
 use super::Datacenters;
 use crate::routing::LeaderWait;
 use crate::routing::members::Presence;
-use crate::server::Server;
+use crate::server::{Server, accepted};
 
 /// The longest that a pull may wait for a change.
 const PULL_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -87,7 +87,7 @@ impl Datacenters {
             }
             FederationRequest::Revoke(tokens) => {
                 let operation = Operation::Federation(FederationOperation::Revoke(tokens.clone()).into());
-                _ = server.commit(&operation, None, wait).await?;
+                accepted(server.commit(&operation, None, wait).await?)?;
                 Reply::Done
             }
             FederationRequest::Amend(amendment) => self.amend(caller, amendment, wait).await.map(|()| Reply::Done)?,

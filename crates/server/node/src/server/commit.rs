@@ -30,9 +30,9 @@ pub(crate) struct Leading<'a> {
 }
 
 impl Leading<'_> {
-    /// See [`Server::commit`]. Leadership may have passed to a different server by now; then the error says so.
-    pub(crate) async fn commit(self, operation: &Operation) -> Result<Committed, ProposeError> {
-        self.server.commit(operation, None, self.wait).await
+    /// Commits an operation. Fails if the state refuses it, or if leadership has passed to a different server by now.
+    pub(crate) async fn commit(self, operation: &Operation) -> Result<Response, Refusal> {
+        accepted(self.server.commit(operation, None, self.wait).await?)
     }
 }
 
@@ -157,6 +157,14 @@ impl Server {
             return Err(ProposeError::NotLeader { leader: None });
         };
         Ok(Timestamp { term, now_ms })
+    }
+}
+
+/// The state's response, unless it is a refusal.
+pub(crate) fn accepted(committed: Committed) -> Result<Response, Refusal> {
+    match committed? {
+        Response::Refused(refusal) => Err(refusal.into()),
+        response => Ok(response),
     }
 }
 

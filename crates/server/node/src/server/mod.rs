@@ -39,7 +39,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 pub(crate) use self::application::Replicated;
-pub(crate) use self::commit::{Committed, Leading, refused};
+pub(crate) use self::commit::{Committed, Leading, accepted, refused};
 pub(crate) use self::consistency::freshness_within;
 pub(crate) use self::formats::NotActivated;
 pub use self::health::Unready;

@@ -69,10 +69,9 @@ impl ConfigWriter {
         let fresh = (local.host.wall.now_ms(), local.host.random.uuid());
         let plan = self.workers.run(move || local.site().plan(&state, &permissions, &request, fresh)).await??;
         if let Some(edit) = plan.edit {
-            match leader.commit(&Operation::Config(ConfigChange { since, edits: vec![edit] }.into())).await?? {
+            match leader.commit(&Operation::Config(ConfigChange { since, edits: vec![edit] }.into())).await? {
                 Response::Flag(true) => {}
                 Response::Flag(false) => return Ok(None),
-                Response::Refused(refusal) => return Err(refusal.into()),
                 other => return Err(unexpected(&other)),
             }
         }

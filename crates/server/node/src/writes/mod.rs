@@ -17,7 +17,7 @@ use crate::acl::Acl;
 use crate::local::workers::Workers;
 use crate::role::Role;
 use crate::routing::LeaderWait;
-use crate::server::refused;
+use crate::server::{accepted, refused};
 use crate::store::Store;
 
 /// Carries out writes that were admitted. Unless this node leads, they are refused, and the error names the node to
@@ -80,9 +80,8 @@ impl Writes {
                 return Ok(TxnAnswer::new(Err(errors), None));
             }
         }
-        match self.role.commit(&Operation::Txn(txn.operations.clone()), None, wait).await?? {
+        match accepted(self.role.commit(&Operation::Txn(txn.operations.clone()), None, wait).await?)? {
             Response::Txn(outcome) => Ok(TxnAnswer::new(outcome, None)),
-            Response::Refused(refusal) => Err(refusal.into()),
             other => Err(unexpected(&other)),
         }
     }

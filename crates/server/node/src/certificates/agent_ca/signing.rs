@@ -175,8 +175,7 @@ impl Ca {
         let retired = old.trusted(self.local.host.wall.now_ms()).map(retire);
         let roots = std::iter::once(Root { certificate, trusted_until_ms }).chain(retired).collect();
         let operation = Operation::SetCa(BuiltInCa { roots, key, revision: old.revision + 1 }.into());
-        match leader.commit(&operation).await?? {
-            Response::Refused(refusal) => return Err(refusal.into()),
+        match leader.commit(&operation).await? {
             Response::Flag(true) => {
                 info!(serial = %serial.simple(), "new CA root is active")
             }

@@ -26,6 +26,7 @@ use crate::local::Local;
 use crate::local::workers::Workers;
 use crate::role::Role;
 use crate::routing::LeaderWait;
+use crate::server::accepted;
 use crate::store::Store;
 
 /// How long a request waits for a new leader to create the CA.
@@ -187,9 +188,8 @@ impl ServiceIssuer {
         }
         let signer = |ca: &ServiceCa| active_root(&ca.roots).map(|root| (root.id.clone(), root.signing_key_id.clone()));
         let new_signer = signer(&new).filter(|_| signer(&new) != signer(old));
-        match self.role.commit(&Operation::SetServiceCa(Box::new(new)), term, wait).await?? {
+        match accepted(self.role.commit(&Operation::SetServiceCa(Box::new(new)), term, wait).await?)? {
             Response::Flag(true) => {}
-            Response::Refused(refusal) => return Err(refusal.into()),
             _ => return Err(Refusal::Other("the CA was changed at the same time; try again".to_owned())),
         }
         if let Some((root, _)) = new_signer {
