@@ -123,7 +123,6 @@ fn gossip(settings: &Settings, directory: &Path, metrics: &Registry) -> quorate_
             rejoin_after_leave: settings.cluster.rejoin_after_leave,
             // During a migration, the addresses of Consul's servers may lead to a pool that must stay apart.
             seeks_all_saved: settings.cluster.is_server && !settings.cluster.migrates_from_consul,
-            ..PoolConfig::default()
         },
         metrics: metrics.clone(),
         ..quorate_gossip::Settings::new(settings.node.name.clone(), settings.addresses.gossip)

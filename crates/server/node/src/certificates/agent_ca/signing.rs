@@ -175,11 +175,8 @@ impl Ca {
         let retired = old.trusted(self.local.host.wall.now_ms()).map(retire);
         let roots = std::iter::once(Root { certificate, trusted_until_ms }).chain(retired).collect();
         let operation = Operation::SetCa(BuiltInCa { roots, key, revision: old.revision + 1 }.into());
-        match leader.commit(&operation).await? {
-            Response::Flag(true) => {
-                info!(serial = %serial.simple(), "new CA root is active")
-            }
-            _ => {}
+        if let Response::Flag(true) = leader.commit(&operation).await? {
+            info!(serial = %serial.simple(), "new CA root is active");
         }
         Ok(self.store.published().ca().cloned().unwrap_or_default())
     }
