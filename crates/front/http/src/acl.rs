@@ -169,7 +169,7 @@ pub(crate) fn policy(policy: &Policy) -> api::Policy {
     };
     if policy.id.is_nil() {
         let digest = digest(&SHA256, policy.rules.as_bytes());
-        content.id = digest.as_ref()[..16].iter().map(|byte| format!("{byte:02x}")).collect();
+        content.id = quorate_base::hex(&digest.as_ref()[..16]);
         content.name = format!("synthetic-policy-{}", content.id);
     }
     api::Policy {

@@ -3,6 +3,7 @@
 use std::io;
 use std::ops::Range;
 
+use quorate_base::hex;
 use quorate_base::msgpack::{Malformed, Scan};
 use ring::digest::{Context, SHA256, digest};
 use serde::Deserialize;
@@ -279,8 +280,4 @@ fn open(head: &Header) -> Result<TarPosition, Broken> {
 pub(crate) fn padding(size: u64) -> usize {
     let used = (size % BLOCK_BYTES as u64) as usize;
     (BLOCK_BYTES - used) % BLOCK_BYTES
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

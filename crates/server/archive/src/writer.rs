@@ -5,12 +5,13 @@ use std::io::{self, Write};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use quorate_base::hex;
 use quorate_state::{Index, Record, State};
 use ring::digest::{Context, SHA256, digest};
 use serde_json::json;
 use tar::{EntryType, Header};
 
-use crate::container::{BLOCK_BYTES, META, STATE, SUMS, hex, padding};
+use crate::container::{BLOCK_BYTES, META, STATE, SUMS, padding};
 use crate::entry;
 use crate::extras::{self, EXTRAS_BYTES_MAX};
 use crate::json;

@@ -159,7 +159,7 @@ fn pack(files: &[(&str, &[u8])]) -> Vec<u8> {
     for (name, content) in files {
         append(name, content);
         let sum = ring::digest::digest(&ring::digest::SHA256, content);
-        let digits: String = sum.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+        let digits: String = quorate_base::hex(sum.as_ref());
         sums.push_str(&format!("{digits}  {name}\n"));
     }
     append("SHA256SUMS", sums.as_bytes());

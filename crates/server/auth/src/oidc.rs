@@ -150,7 +150,7 @@ impl Oidc {
 
     /// 160 random bits.
     fn random_text(&self) -> String {
-        self.random_bytes::<20>().iter().map(|byte| format!("{byte:02x}")).collect()
+        quorate_base::hex(&self.random_bytes::<20>())
     }
 
     fn query(&self, redirect_uri: &str, state: &str, nonce: &str, code_verifier: Option<&CodeVerifier>) -> String {

@@ -23,7 +23,7 @@ mod record;
 use std::io;
 use std::path::Path;
 
-use quorate_base::{Host, OpenMode};
+use quorate_base::{Host, OpenMode, hex};
 
 use crate::machine::StoreKey;
 pub(crate) use queue::Receipt;
@@ -174,8 +174,4 @@ fn file_name(key: &StoreKey) -> String {
 
 fn sha256(id: &str) -> String {
     hex(ring::digest::digest(&ring::digest::SHA256, id.as_bytes()).as_ref())
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

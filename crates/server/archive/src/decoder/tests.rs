@@ -2,12 +2,13 @@
 
 use std::io::Write as _;
 
+use quorate_base::hex;
 use quorate_state::{AclEntry, ConfigEntry, MANAGEMENT_POLICY, Policy, Stamp};
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
 use super::{ArchiveDecoder, Decoded};
-use crate::container::{ENTRY_BYTES_MAX, hex};
+use crate::container::ENTRY_BYTES_MAX;
 use crate::reader::ArchiveError;
 
 const CATALOG: &[u8] = include_bytes!("../../tests/consul-1.13.snap");

@@ -120,7 +120,7 @@ impl Page {
     pub(super) fn hash(&mut self, hash: &str) {
         if self.has_meta {
             let bytes = decode_base64(hash.as_bytes()).unwrap_or_default();
-            self.field("Hash", bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>());
+            self.field("Hash", quorate_base::hex(&bytes));
         }
     }
 

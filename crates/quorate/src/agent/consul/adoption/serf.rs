@@ -24,5 +24,5 @@ pub(super) fn write(host: &Host, directory: &Path, snapshot: &SerfSnapshot) -> i
 
 pub(super) fn digest(snapshot: &SerfSnapshot) -> String {
     let digest = ring::digest::digest(&ring::digest::SHA256, snapshot.0.as_bytes());
-    digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+    quorate_base::hex(digest.as_ref())
 }

@@ -13,11 +13,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use md5::{Digest as _, Md5};
-use quorate_base::{Host, OpenMode};
+use quorate_base::{Host, OpenMode, hex};
 
 pub use self::decode::decode;
 pub use self::encode::{Defined, encode};
-use super::{DAMAGED, Record, UNFINISHED, Unusable, file_name, hex, read, sha256};
+use super::{DAMAGED, Record, UNFINISHED, Unusable, file_name, read, sha256};
 use crate::definition::{Check, CheckDefinition};
 use crate::machine::StoreKey;
 

@@ -4,6 +4,7 @@
 
 use std::path::Path;
 
+use quorate_base::hex;
 use quorate_state::Header;
 use quorate_transcript::{contents, fixtures, frozen};
 
@@ -81,10 +82,6 @@ fn what_a_format_adds_is_unknown_to_the_one_before() {
             assert!(decode_record(&bytes, format - 1).is_err(), "{name}");
         }
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[test]
