@@ -11,10 +11,9 @@ use std::sync::Arc;
 
 use quorate_agent::ServiceDefinition;
 use quorate_api::definition;
-use quorate_hcl::{Kind as Tree, Object, Value};
+use quorate_hcl::{Kind as Tree, Object};
 
 use super::findings::Finding;
-use super::shape;
 
 /// Where a service has its sidecar.
 const SIDECAR: &str = "/connect/sidecar_service";
@@ -67,7 +66,7 @@ pub struct Definition {
 impl Definition {
     /// Its values as the agent takes them.
     pub fn json(&self) -> serde_json::Value {
-        let mut json = shape::json(&Value { line: self.line, kind: Tree::Object(self.values.clone()) });
+        let mut json = quorate_mesh::from_hcl(&Tree::Object(self.values.clone()));
         if self.kind == DefinitionKind::Service {
             complete_service(&mut json);
             json.pointer_mut(SIDECAR).into_iter().for_each(complete_service);

@@ -117,7 +117,7 @@ impl Reader {
             }
             _ => {}
         }
-        let entry = Entry { parts, ..Entry::new(key, shape::json(value), origin(line)) };
+        let entry = Entry { parts, ..Entry::new(key, quorate_mesh::from_hcl(&value.kind), origin(line)) };
         self.layer.entries.push(entry);
     }
 

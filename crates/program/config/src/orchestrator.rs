@@ -70,7 +70,8 @@ impl Given {
             }
             return None;
         };
-        let value = shape::json(&shape::checked(path, setting.name, setting.kind, member.value, findings));
+        let value =
+            quorate_mesh::from_hcl(&shape::checked(path, setting.name, setting.kind, member.value, findings).kind);
         let origin = Origin::File(path.clone(), line, setting.name);
         (!value.is_null()).then_some(Self { setting, value, line, origin })
     }

@@ -157,25 +157,6 @@ impl Checker<'_> {
     }
 }
 
-/// A value without line numbers. A whole number becomes an integer, however it was written.
-pub(super) fn json(value: &Value) -> serde_json::Value {
-    match &value.kind {
-        Tree::Null => serde_json::Value::Null,
-        Tree::Bool(is) => (*is).into(),
-        Tree::Integer(number) => (*number).into(),
-        Tree::Float(number) if is_whole(*number) => (*number as i64).into(),
-        Tree::Float(number) => (*number).into(),
-        Tree::Text(text) => text.as_str().into(),
-        Tree::List(list) => list.iter().map(json).collect(),
-        Tree::Object(object) => object
-            .members
-            .iter()
-            .map(|member| (member.key.clone(), json(&member.value)))
-            .collect::<serde_json::Map<_, _>>()
-            .into(),
-    }
-}
-
 /// Below this a float holds every whole number: 2 to the power of 53.
 const FLOAT_EXACT_MAX: f64 = 9_007_199_254_740_992.0;
 

@@ -7,7 +7,7 @@ use quorate_agent::AgentError;
 use quorate_hcl::{Kind as Tree, Member, Object, Value};
 use serde_json::json;
 
-use super::{Definition, DefinitionKind, Finding, service_of, shape};
+use super::{Definition, DefinitionKind, Finding, service_of};
 
 /// Prefixes of the agent's error messages, and the key that each refers to.
 const ABOUT: &[(&str, &str)] = &[
@@ -77,7 +77,7 @@ impl Definition {
     pub(crate) fn blame(&self, problem: &str) -> Finding {
         // The culprit is the first check that fails to convert on its own, in a minimal service.
         let culprit = self.checks().find(|check| {
-            let check = shape::json(&Value { line: check.line, kind: Tree::Object(check.values.clone()) });
+            let check = quorate_mesh::from_hcl(&Tree::Object(check.values.clone()));
             service_of(&json!({"name": "any", "checks": [check]})).is_err()
         });
         culprit.unwrap_or_else(|| self.block()).blame(problem)
