@@ -223,21 +223,6 @@ async fn propose(call: &Call, operation: Operation) -> Result<Response, Refused>
     call.ask(calls::commit(operation)).await
 }
 
-/// Checks the response to a command that has no result.
-fn done(response: Response) -> Result<(), Refused> {
-    match response {
-        Response::Done => Ok(()),
-        Response::Refused(refusal) => Err(Refused::internal(refusal.to_string())),
-        other => Err(unexpected(&other)),
-    }
-}
-
-/// The state gave a response that does not belong to the command.
-fn unexpected(response: &Response) -> Refused {
-    tracing::error!(?response, "the state gave the wrong kind of response to a command");
-    Refused::internal("internal error: the state gave the wrong kind of response")
-}
-
 impl From<Refusal> for Refused {
     fn from(refusal: Refusal) -> Self {
         match refusal {

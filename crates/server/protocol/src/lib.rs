@@ -72,7 +72,7 @@ pub use request::{
     Rules, Scope, ServiceCaRequest, Signed, StatusFreshness, Wait, calls,
 };
 pub use retry::Retry;
-pub use served::{Served, Waiting, unexpected};
+pub use served::{Served, Waiting, done, unexpected};
 pub use service_ca::{ServiceCaReply, ServiceRoots};
 pub use status::{ClusterHealth, Counts, Server, ServerHealth, Status};
 pub use tags::{ConsulServer, Member as PoolMember, Presence, Tags as PoolTags};

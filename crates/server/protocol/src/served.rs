@@ -27,6 +27,15 @@ impl Served {
     }
 }
 
+/// Fails unless a write without a result was carried out.
+pub fn done(response: Response) -> Result<(), Refusal> {
+    match response {
+        Response::Done => Ok(()),
+        Response::Refused(refusal) => Err(Refusal::Other(refusal.to_string())),
+        other => Err(unexpected(&other)),
+    }
+}
+
 /// The error for a response from the state that doesn't match the command.
 pub fn unexpected(response: &Response) -> Refusal {
     tracing::error!(?response, "the state gave an answer that does not belong to the command");

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use hyper::StatusCode;
 use quorate_api as api;
 use quorate_base::duration::GoDuration;
-use quorate_protocol::{ClusterHealth, Consistency, Placement, PoolMember, Presence, Query, ServerHealth, calls};
+use quorate_protocol::{
+    ClusterHealth, Consistency, Placement, PoolMember, Presence, Query, ServerHealth, calls, unexpected,
+};
 use quorate_state::{Autopilot, Operation, Response, Stamp};
 use serde::Serialize;
 
@@ -35,7 +37,7 @@ pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
     match super::propose(&call, Operation::SetAutopilot(wanted(body), at)).await? {
         Response::Flag(held) => Ok(Outcome::Ready(call.json(&held))),
         Response::Refused(refusal) => Err(Refused::internal(refusal.to_string())),
-        other => Err(super::unexpected(&other)),
+        other => Err(unexpected(&other).into()),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Nodes and services: `/v1/catalog/`.
 
 use quorate_api as api;
-use quorate_protocol::{Query, calls};
+use quorate_protocol::{Query, calls, done};
 use quorate_state::{Operation, Reach};
 
 use super::{Action, narrowing, registration};
@@ -95,7 +95,7 @@ async fn propose(
     timer: fn(&Timers) -> &Timer,
 ) -> Result<Outcome, Refused> {
     let _timer = timer(&call.server.timers).start();
-    super::done(call.ask_in(datacenter, calls::commit(operation)).await?)?;
+    done(call.ask_in(datacenter, calls::commit(operation)).await?)?;
     Ok(Outcome::Ready(call.json(&true)))
 }
 

@@ -2,7 +2,7 @@
 
 use hyper::StatusCode;
 use quorate_api as api;
-use quorate_protocol::{Consistency, Query, Refusal, calls};
+use quorate_protocol::{Consistency, Query, Refusal, calls, done};
 use quorate_state::{NodeCoordinate, Operation};
 
 use super::status::servers_status;
@@ -83,6 +83,6 @@ pub(super) async fn update(mut call: Call) -> Result<Outcome, Refused> {
         Ok(NodeCoordinate { node: body.node, segment: body.segment, coordinate, modified: 0 })
     });
     let operation = Operation::UpdateCoordinates(vec![update.map_err(Refused::internal)?]);
-    super::done(call.ask_in(&datacenter, calls::commit(operation)).await?)?;
+    done(call.ask_in(&datacenter, calls::commit(operation)).await?)?;
     Ok(Outcome::empty())
 }

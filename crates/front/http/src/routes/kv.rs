@@ -1,7 +1,7 @@
 //! Keys: `/v1/kv/`.
 
 use bytes::Bytes;
-use quorate_protocol::Query;
+use quorate_protocol::{Query, unexpected};
 use quorate_state::{Key, KeyOperation, KeyValue, KeyVerb, Operation, Refusal, Response, SessionReference};
 
 use crate::ask::Ask;
@@ -108,7 +108,7 @@ pub(super) async fn apply(call: &Call, operation: KeyOperation) -> Result<bool, 
     match super::propose(call, Operation::Key(operation)).await? {
         Response::Flag(held) => Ok(held),
         Response::Refused(refusal) => Err(refuse(&refusal)),
-        other => Err(super::unexpected(&other)),
+        other => Err(unexpected(&other).into()),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use quorate_api::query as api;
-use quorate_protocol::{self as protocol, Body, Execute, Query, Reply, calls};
+use quorate_protocol::{self as protocol, Body, Execute, Query, Reply, calls, done};
 use quorate_state::{Operation, PreparedQuery, Refusal, SessionId, parse_id, validate_query};
 use uuid::Uuid;
 
@@ -37,7 +37,7 @@ pub(super) async fn create(mut call: Call) -> Result<Outcome, Refused> {
             [query] => query.id,
             _ => return Err(protocol::Refusal::wrong_reply().into()),
         },
-        reply => super::done(reader.read(reply)?).map(|()| id)?,
+        reply => done(reader.read(reply)?).map(|()| id)?,
     };
     Ok(Outcome::Ready(call.json(&api::Created { id: id.to_string() })))
 }
@@ -55,7 +55,7 @@ pub(super) async fn delete(call: Call) -> Result<Outcome, Refused> {
 
 async fn write(call: &Call, operation: Operation) -> Result<(), Refused> {
     call.server.requests.increment();
-    super::done(super::propose(call, operation).await?)
+    Ok(done(super::propose(call, operation).await?)?)
 }
 
 /// The query that a client sent, unless it is invalid.

@@ -3,7 +3,7 @@
 use quorate_api::session::LockDelay;
 use quorate_api::{ServiceCheck, SessionCreate, SessionCreated};
 use quorate_base::duration::GoDuration;
-use quorate_protocol::{Consistency, Query, calls, validate};
+use quorate_protocol::{Consistency, Query, calls, done, unexpected, validate};
 use quorate_state::{
     MEMBERSHIP_CHECK, Operation, Response, ServiceCheckReference, Session, SessionId, SessionReference, Stamp,
 };
@@ -64,7 +64,7 @@ pub(super) async fn create(mut call: Call) -> Result<Outcome, Refused> {
     match super::propose(&call, Operation::SessionCreate(session)).await? {
         Response::Session(id) => Ok(Outcome::Ready(call.json(&SessionCreated { id: id.to_string().into() }))),
         Response::Refused(refusal) => Err(Refused::internal(format!("apply failed: {refusal}"))),
-        other => Err(super::unexpected(&other)),
+        other => Err(unexpected(&other).into()),
     }
 }
 
@@ -123,7 +123,7 @@ pub(super) async fn destroy(call: Call) -> Result<Outcome, Refused> {
     // A session that can't exist is not there, and that is no error.
     if let Some(id) = session_named(&call, name).await? {
         let _timer = call.server.timers.session_apply.start();
-        super::done(super::propose(&call, Operation::SessionDestroy(id)).await?)?;
+        done(super::propose(&call, Operation::SessionDestroy(id)).await?)?;
     }
     Ok(Outcome::Ready(call.json(&true)))
 }

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use quorate_archive::structs::{autopilot_fields, field, read_autopilot, time_bytes};
 use quorate_base::msgpack::Value;
-use quorate_protocol::{ClusterHealth, Query, Refusal, ServerHealth, calls};
+use quorate_protocol::{ClusterHealth, Query, Refusal, ServerHealth, calls, done};
 use quorate_state::{Operation, Response};
 
-use super::results::{done, list};
+use super::results::list;
 use crate::fields::{Binary, Fields};
 use crate::serve::context::{Context, Outcome, Output};
 

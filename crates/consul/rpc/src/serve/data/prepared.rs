@@ -2,11 +2,11 @@
 
 use quorate_archive::structs::{field, query_fields, read_query};
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Answer, Body, Caller, Execute, Proposal, Query, Refusal, Reply, calls};
+use quorate_protocol::{Answer, Body, Caller, Execute, Proposal, Query, Refusal, Reply, calls, done};
 use quorate_state::{Operation, PreparedQuery, Refusal as StateRefusal, parse_id, quote, validate_query};
 use uuid::Uuid;
 
-use super::results::{self, done, no_such_query};
+use super::results::{self, no_such_query};
 use crate::fields::Fields;
 use crate::serve::context::{Context, Outcome, Output};
 use crate::serve::method::{only_fields, with_field};

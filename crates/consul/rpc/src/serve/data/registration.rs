@@ -2,11 +2,10 @@
 
 use quorate_archive::structs::{field, given, read_check, read_node, read_service};
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Refusal, validate};
+use quorate_protocol::{Refusal, done, validate};
 use quorate_state::{Check, Deregistration, Operation, Registration, Service};
 
 use super::arguments::names_peer;
-use super::results::done;
 use crate::protobuf::has_field;
 use crate::serve::context::{Context, Outcome, Output};
 use crate::serve::method::only_known;

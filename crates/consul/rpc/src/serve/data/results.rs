@@ -2,8 +2,8 @@
 
 use quorate_archive::structs::{coordinate_fields, query_fields, session_fields};
 use quorate_base::msgpack::put_list;
-use quorate_protocol::{Answer, Answered, Execution, Instance, NodeEntries, Query, Refusal, Summary, unexpected};
-use quorate_state::{Key, KeyEntry, Response, ValueShown};
+use quorate_protocol::{Answer, Answered, Execution, Instance, NodeEntries, Query, Refusal, Summary};
+use quorate_state::{Key, KeyEntry, ValueShown};
 
 use crate::fields::{Binary, Encode, Fields};
 use crate::serve::context::{Context, Outcome};
@@ -80,15 +80,6 @@ fn execution(found: &Execution, asked: &str) -> Fields {
 /// Agents turn these words into a 404, or into NXDOMAIN.
 pub(super) fn no_such_query() -> Refusal {
     Refusal::Other("Query not found".to_owned())
-}
-
-/// Fails unless a write without a result was carried out.
-pub(super) fn done(response: Response) -> Result<(), Refusal> {
-    match response {
-        Response::Done => Ok(()),
-        Response::Refused(refusal) => Err(Refusal::Other(refusal.to_string())),
-        other => Err(unexpected(&other)),
-    }
 }
 
 /// A list whose items are converted one at a time. An empty one is nil, as it is from Consul's servers.

@@ -2,11 +2,11 @@
 
 use quorate_archive::structs::{field, read_session, session_fields};
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Query, Refusal, calls, unexpected, validate};
+use quorate_protocol::{Query, Refusal, calls, done, unexpected, validate};
 use quorate_state::{Operation, Response, SessionId, SessionReference, quote};
 
 use super::arguments::required;
-use super::results::{self, done, list};
+use super::results::{self, list};
 use crate::fields::Fields;
 use crate::serve::context::{Context, Outcome, Output};
 use crate::serve::method::{only_fields, with_field};
