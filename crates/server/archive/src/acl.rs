@@ -13,13 +13,13 @@ use std::sync::Arc;
 use quorate_base::msgpack::Value;
 use quorate_state::{
     ANONYMOUS_SECRET, AclEntry, AuthMethod, BindingRule, Grants, Index, Link, MANAGEMENT_POLICY, NodeIdentity, Policy,
-    Record, Role, Secret, ServiceIdentity, Stamp, TemplatedPolicy, Token, parse_id,
+    Record, Role, Secret, ServiceIdentity, TemplatedPolicy, Token, parse_id,
 };
 use ring::digest::{SHA256, digest};
 use serde_json::{Value as Json, json};
 use uuid::Uuid;
 
-use crate::json::{field, given, put, put_struct, to_json};
+use crate::json::{field, given, put, put_struct, stamp, to_json};
 use crate::kind::Kind;
 use crate::time;
 
@@ -303,8 +303,4 @@ fn text(of: &Value<'_>, name: &str) -> String {
 
 fn id(of: &Value<'_>, name: &str) -> Option<Uuid> {
     parse_id(&text(of, name))
-}
-
-fn stamp(of: &Value<'_>) -> Stamp {
-    Stamp { created: field(of, "CreateIndex").unsigned(), modified: field(of, "ModifyIndex").unsigned() }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_base::msgpack::{Value, put_map, put_text};
 pub use quorate_mesh::archived::put;
+use quorate_state::Stamp;
 use serde_json::Value as Json;
 
 /// Floats represent every integer up to this one.
@@ -38,8 +39,13 @@ pub(crate) fn settings_to_json(value: &Value<'_>) -> Json {
 }
 
 /// A map of texts.
-pub(crate) fn text_map(value: &Value<'_>) -> BTreeMap<String, String> {
+pub fn text_map(value: &Value<'_>) -> BTreeMap<String, String> {
     value.fields().map(|(name, value)| (String::from_utf8_lossy(name).into_owned(), value.text())).collect()
+}
+
+/// The indexes at which an entry was created and last modified.
+pub(crate) fn stamp(of: &Value<'_>) -> Stamp {
+    Stamp { created: field(of, "CreateIndex").unsigned(), modified: field(of, "ModifyIndex").unsigned() }
 }
 
 /// A field of a struct, unless it is absent or nil.

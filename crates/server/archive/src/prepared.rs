@@ -1,12 +1,10 @@
 //! Converts between prepared queries and their entries in `state.bin`.
 
 use quorate_base::msgpack::Value;
-use quorate_state::{
-    Failover, FailoverTarget, PreparedQuery, QueryTemplate, Secret, Selector, SessionId, Stamp, parse_id,
-};
+use quorate_state::{Failover, FailoverTarget, PreparedQuery, QueryTemplate, Secret, Selector, SessionId, parse_id};
 use serde_json::{Value as Json, json};
 
-use crate::json::{field, given, text_map};
+use crate::json::{field, given, stamp, text_map};
 
 /// The fields of a query's entry.
 pub fn fields(query: &PreparedQuery) -> Json {
@@ -58,10 +56,7 @@ pub fn read(entry: &Value<'_>) -> Option<PreparedQuery> {
         },
         selector: read_selector(field(entry, "Service")),
         dns_ttl: field(field(entry, "DNS"), "TTL").text(),
-        stamp: Stamp {
-            created: field(entry, "CreateIndex").unsigned(),
-            modified: field(entry, "ModifyIndex").unsigned(),
-        },
+        stamp: stamp(entry),
     })
 }
 

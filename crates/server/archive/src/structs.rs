@@ -6,7 +6,7 @@ pub use crate::entry::{
     autopilot_fields, check_fields, coordinate_fields, node_fields, read_autopilot, read_check, read_coordinate,
     read_key, read_node, read_service, read_service_fields, read_session, service_fields, session_fields, session_id,
 };
-pub use crate::json::{field, given, put, to_json};
+pub use crate::json::{field, given, put, text_map, to_json};
 pub use crate::prepared::{fields as query_fields, read as read_query};
 pub use crate::service_ca::{put_root, read_ca_config, read_root, root_fields};
 pub use crate::time::{NoTime, bytes as time_bytes, read as read_time};

@@ -1,6 +1,6 @@
 //! Changes ACL entries, and logs in and out. The leader validates the entries.
 
-use quorate_archive::structs::{field, given};
+use quorate_archive::structs::{field, given, text_map};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Access, AclRequest, Login, LoginOutcome, LoginStep, Refusal, Resource, calls};
 use quorate_state::{AclEntry, AclId, Secret, parse_id};
@@ -94,9 +94,9 @@ pub(super) async fn log_in(context: &Context, arguments: &Value<'_>) -> Outcome 
     let missing = || Refusal::Other("Invalid Login request: Missing auth parameters".to_owned());
     let auth = given(arguments, "Auth").ok_or_else(missing)?;
     only_fields(auth, &["AuthMethod", "BearerToken", "Meta"])?;
-    let meta = field(auth, "Meta").fields().map(|(key, value)| (String::from_utf8_lossy(key).into(), value.text()));
+    let meta = text_map(field(auth, "Meta"));
     let step = LoginStep::Bearer(Secret { exposed: field(auth, "BearerToken").text() });
-    let login = Login { method: field(auth, "AuthMethod").text(), meta: meta.collect(), step };
+    let login = Login { method: field(auth, "AuthMethod").text(), meta, step };
     match context.send(calls::log_in(login.into())).await? {
         LoginOutcome::Token(token) => Ok(Output::of(entry_fields(&token))),
         LoginOutcome::AuthUrl(_) => Err(Refusal::wrong_reply()),
