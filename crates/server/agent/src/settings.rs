@@ -42,9 +42,6 @@ pub struct Settings {
     pub connections_max: usize,
     /// The shortest interval of a check; shorter ones are raised to this. 1 s, as in Consul.
     pub interval_min: Duration,
-    /// The shortest time after which a critical service is deregistered; shorter ones are raised to this. 1 min, as in
-    /// Consul.
-    pub deregister_after_min: Duration,
     /// The maximum number of services, and of checks; further registrations are refused. Consul has no such bound.
     pub entries_max: usize,
     /// The Unix socket of the Docker API.
@@ -112,7 +109,6 @@ impl Default for Settings {
             commands_max: 1_024,
             connections_max: 4_096,
             interval_min: Duration::from_secs(1),
-            deregister_after_min: Duration::from_secs(60),
             entries_max: 100_000,
             docker_socket: PathBuf::from("/var/run/docker.sock"),
             mesh: MeshSettings {

@@ -11,6 +11,9 @@ use crate::error::AgentError;
 /// definition says. It matters because thresholds count results.
 const ALIAS_INTERVAL: Duration = Duration::from_secs(5);
 
+/// The shortest time after which a critical service is deregistered, as in Consul. Shorter ones are raised to this.
+const DEREGISTER_AFTER_MIN: Duration = Duration::from_secs(60);
+
 /// Room for the line that says that an output was cut.
 const CUT_NOTE_BYTES: usize = 100;
 
@@ -386,7 +389,7 @@ impl Machine {
         match entry.definition.deregister_after {
             Some(after) if entry.status == CheckStatus::Critical && !entry.definition.service_id.is_empty() => {
                 if self.timers.at(&timer).is_none() {
-                    let after = ms(after.max(self.settings.deregister_after_min));
+                    let after = ms(after.max(DEREGISTER_AFTER_MIN));
                     self.timers.set(timer, now.saturating_add(after));
                 }
             }
