@@ -119,10 +119,6 @@ pub struct Settings {
     pub consul_version: String,
     /// Quorate's own version.
     pub quorate_version: String,
-    /// The commit it was built from; may be empty.
-    pub revision: String,
-    /// When it was built, RFC 3339.
-    pub build_date: String,
     /// The advertised address, without a port.
     pub advertise_address: String,
     /// The port of the server's own protocol, as shown in its registration.
@@ -135,8 +131,6 @@ pub struct Settings {
     pub pretty_always: bool,
     /// Whether nodes and services of other datacenters are shown at their WAN addresses.
     pub translates_addresses: bool,
-    /// The largest body of all other requests except snapshots, in bytes.
-    pub body_bytes_max: usize,
     /// The most concurrent connections. Further ones are answered 429 and closed. Each takes up to 20 KiB while in use,
     /// 4 KiB while parked, and always a file descriptor.
     pub connections_max: usize,
@@ -153,8 +147,6 @@ pub struct Settings {
     pub read_timeout: Option<Duration>,
     /// How long a client may take in total to read an answer. The wait of a blocking query doesn't count.
     pub write_timeout: Option<Duration>,
-    /// How many bytes of encoded answers are kept for the next client; 0 for none.
-    pub answer_cache_bytes_max: usize,
     /// Whether the agent serves DNS.
     pub serves_dns: bool,
     /// The web UI, if it is served.
@@ -185,15 +177,12 @@ impl Default for Settings {
             node_id: String::new(),
             consul_version: "1.13.9".into(),
             quorate_version: env!("CARGO_PKG_VERSION").into(),
-            revision: String::new(),
-            build_date: "1970-01-01T00:00:01Z".into(),
             advertise_address: "127.0.0.1".into(),
             server_port: 8300,
             gossip_port: 8301,
             data_directory: String::new(),
             pretty_always: false,
             translates_addresses: false,
-            body_bytes_max: 4 * 1024 * 1024,
             connections_max: 32_768,
             parked_queries_max: 32_768,
             head_timeout: Duration::from_secs(10),
@@ -201,7 +190,6 @@ impl Default for Settings {
             stall_timeout: Duration::from_secs(60),
             read_timeout: None,
             write_timeout: None,
-            answer_cache_bytes_max: 16 * 1024 * 1024,
             serves_dns: false,
             ui: None,
         }

@@ -31,6 +31,9 @@ use crate::rules::Rules;
 use crate::settings::{Settings, Terms};
 use crate::stream::Peer;
 
+/// How many bytes of encoded answers are cached for the next client.
+const ANSWER_CACHE_BYTES_MAX: usize = 16 * 1024 * 1024;
+
 /// What all connections share.
 pub(crate) struct Shared {
     pub(crate) node: Handle,
@@ -99,7 +102,7 @@ impl Shared {
             timers: Timers::new(&metrics),
             queries: metrics.counter("consul.rpc.query"),
             requests: metrics.counter(REQUESTS),
-            answers: RenderedAnswers::new(settings.answer_cache_bytes_max, &metrics),
+            answers: RenderedAnswers::new(ANSWER_CACHE_BYTES_MAX, &metrics),
             intentions: IntentionCache::default(),
             large: LargeAnswers::new(node.workers().account().clone()),
             catalog_log: CatalogLog::default(),

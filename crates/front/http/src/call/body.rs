@@ -13,6 +13,8 @@ use crate::reply::Refused;
 
 /// The error prefix that most routes use for a body that they can't decode.
 pub(crate) const DECODE_FAILED: &str = "Request decode failed";
+/// The largest JSON body. Values, transactions and snapshots have their own limits.
+const JSON_BODY_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 impl Call {
     /// The length of the body, if the client announced one.
@@ -63,7 +65,7 @@ impl Call {
 
     /// Reads a JSON body, up to the limit for those.
     pub(crate) async fn take_json_body(&mut self) -> Result<Bytes, Refused> {
-        self.take_body(self.server.settings.body_bytes_max, None).await
+        self.take_body(JSON_BODY_BYTES_MAX, None).await
     }
 
     /// Reads a JSON body and decodes it. The error begins with `failed`.

@@ -82,7 +82,7 @@ async fn agent(call: &Call) -> Result<Texts, Refused> {
 fn build(settings: &Settings) -> Texts {
     part(vec![
         ("prerelease", String::new()),
-        ("revision", settings.revision.clone()),
+        ("revision", String::new()),
         ("version", settings.consul_version.clone()),
         ("version_metadata", String::new()),
     ])
