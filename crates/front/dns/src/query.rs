@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use domain::base::iana::{Class, Opcode, OptRcode, Rcode, Rtype};
+use domain::base::iana::{Class, Opcode, Rcode, Rtype};
 use domain::base::message::Message;
 use domain::base::name::{ToLabelIter as _, ToName as _};
 use domain::base::rdata::UnknownRecordData;
@@ -159,6 +159,3 @@ fn is_subnet(data: &[u8]) -> bool {
     };
     prefix <= bits_max && address.len() == usize::from(prefix).div_ceil(8) && bits_beyond == 0
 }
-
-/// The code for an unsupported version of EDNS.
-pub(crate) const BAD_VERSION: u16 = OptRcode::BADVERS.to_int();

@@ -9,7 +9,7 @@ use crate::cache::Cache;
 use crate::finder::Finder;
 use crate::foreign::Foreign;
 use crate::name::{Lookup, Text};
-use crate::query::{BAD_VERSION, Edns, Query, Unreadable};
+use crate::query::{Edns, Query, Unreadable};
 use crate::random::Shuffle;
 use crate::record::Answer;
 use crate::remote::RemoteName;
@@ -113,7 +113,7 @@ impl Responder {
             return Outcome::Answered(Asked::Nothing);
         }
         if let Some(edns) = query.edns.filter(|edns| edns.version > 0) {
-            frame.write_bad_version(edns, BAD_VERSION, out);
+            frame.write_bad_version(edns, out);
             return Outcome::Answered(Asked::Nothing);
         }
         if !matches!(query.class, Class::IN | Class::ANY) || lookup == Lookup::Outside {

@@ -12,7 +12,7 @@
 
 use std::net::IpAddr;
 
-use domain::base::iana::{Class, Rcode, Rtype};
+use domain::base::iana::{Class, OptRcode, Rcode, Rtype};
 
 use crate::name::Target;
 use crate::query::{CLIENT_SUBNET, Edns, HEADER_BYTES, Head, Query};
@@ -121,7 +121,7 @@ impl Frame<'_> {
         }
         self.write_part(answer, wanted.min(1), AdditionalRecords::Fitting, out);
         if out.len() > bytes_max {
-            self.write_cut_part(answer, 0, AdditionalRecords::Fitting, out);
+            self.write_cut_without_answers(answer, AdditionalRecords::Fitting, out);
         }
     }
 
@@ -143,8 +143,8 @@ impl Frame<'_> {
         self.write_sections(answer, answers, selection, self.is_cut(answer, answers), out);
     }
 
-    fn write_cut_part(&self, answer: &Answer<'_>, answers: usize, selection: AdditionalRecords, out: &mut Vec<u8>) {
-        self.write_sections(answer, answers, selection, true, out);
+    fn write_cut_without_answers(&self, answer: &Answer<'_>, selection: AdditionalRecords, out: &mut Vec<u8>) {
+        self.write_sections(answer, 0, selection, true, out);
     }
 
     /// Writes the message with the first `answers` answers.
@@ -192,7 +192,7 @@ impl Frame<'_> {
 
     /// Writes a truncated message without records.
     pub(crate) fn write_cut(&self, out: &mut Vec<u8>) {
-        self.write_cut_part(&Answer::code(Rcode::NOERROR), 0, AdditionalRecords::All, out);
+        self.write_cut_without_answers(&Answer::code(Rcode::NOERROR), AdditionalRecords::All, out);
     }
 
     /// The size of the EDNS record at the end of the message.
@@ -204,10 +204,10 @@ impl Frame<'_> {
     }
 
     /// Writes the answer to an unsupported version of EDNS.
-    pub(crate) fn write_bad_version(&self, edns: Edns<'_>, code: u16, out: &mut Vec<u8>) {
+    pub(crate) fn write_bad_version(&self, edns: Edns<'_>, out: &mut Vec<u8>) {
         let mut writer = Writer::new(self, out);
         writer.head(&Answer::code(Rcode::NOERROR), false);
-        writer.edns(edns, (code >> 4) as u8, 0);
+        writer.edns(edns, (OptRcode::BADVERS.to_int() >> 4) as u8, 0);
         writer.counts([0, 0, 1]);
     }
 }
