@@ -26,7 +26,7 @@ mod totals;
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
@@ -107,7 +107,8 @@ impl Gossip {
     pub async fn leave(&self, limit: Duration) -> Result<(), LeaveTimeout> {
         let mut changes = self.changes();
         self.shared.with_pool(|pool, now| pool.leave(now));
-        let has_left = || locked(&self.shared.pool).member(self.name()).is_none_or(|me| me.status == Status::Left);
+        let has_left =
+            || self.shared.pool.lock().or_abort().member(self.name()).is_none_or(|me| me.status == Status::Left);
         let left = timeout(limit, changes.wait_for(|_| has_left())).await;
         if let Ok(Ok(_)) = left { Ok(()) } else { Err(LeaveTimeout(limit)) }
     }
@@ -131,7 +132,7 @@ impl Gossip {
 
     /// Whether this member has lost the last vote on its name.
     pub fn has_lost_name(&self) -> bool {
-        locked(&self.shared.pool).has_lost_name()
+        self.shared.pool.lock().or_abort().has_lost_name()
     }
 
     /// Asks the others who has this member's name.
@@ -141,17 +142,24 @@ impl Gossip {
 
     /// All members by name, including this one and those that are gone.
     pub fn members(&self) -> Vec<Member> {
-        locked(&self.shared.pool).members().cloned().collect()
+        self.shared.pool.lock().or_abort().members().cloned().collect()
     }
 
     /// Those of them that have this address.
     pub fn members_at(&self, address: IpAddr) -> Vec<Member> {
-        locked(&self.shared.pool).members().filter(|member| member.address().ip() == address).cloned().collect()
+        self.shared
+            .pool
+            .lock()
+            .or_abort()
+            .members()
+            .filter(|member| member.address().ip() == address)
+            .cloned()
+            .collect()
     }
 
     /// A member.
     pub fn member(&self, name: &str) -> Option<Member> {
-        locked(&self.shared.pool).member(name).cloned()
+        self.shared.pool.lock().or_abort().member(name).cloned()
     }
 
     /// The current time on the clock that [`Member::since`] uses.
@@ -206,7 +214,7 @@ impl Gossip {
         self.shared.with_pool(|pool, now| {
             let id = pool.ask(now, ask)?;
             // Before anybody can answer, because the pool is still locked.
-            locked(&self.shared.askers).insert(id, sender);
+            self.shared.askers.lock().or_abort().insert(id, sender);
             Ok(Responses { query: id, receiver })
         })
     }
@@ -263,12 +271,12 @@ impl Gossip {
 
     /// Another member's coordinate, once it has answered a ping from this member.
     pub fn coordinate_of(&self, name: &str) -> Option<Coordinate> {
-        locked(&self.shared.pool).coordinate(name)
+        self.shared.pool.lock().or_abort().coordinate(name)
     }
 
     /// Diagnostic statistics for this member.
     pub fn statistics(&self) -> Statistics {
-        let pool = locked(&self.shared.pool);
+        let pool = self.shared.pool.lock().or_abort();
         let count = |status| pool.members().filter(|member| member.status == status).count();
         Statistics {
             members: pool.members().len(),
@@ -312,8 +320,4 @@ pub struct Statistics {
     pub health: u32,
     /// Whether gossip is encrypted.
     pub is_encrypted: bool,
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().or_abort()
 }

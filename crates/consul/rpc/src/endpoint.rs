@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 
 use quorate_base::panics::OrAbort as _;
 use quorate_base::{Account, Host};
@@ -50,19 +50,15 @@ impl Endpoint {
 
     /// The connection to a server, which is opened if necessary.
     pub(crate) fn connection(&self, server: SocketAddr) -> Arc<Connection> {
-        let mut connections = self.connections();
+        let mut connections = self.connections.lock().or_abort();
         connections.retain(|_, connection| !connection.is_spent());
         connections.entry(server).or_insert_with(|| Connection::open(&self.host, &self.tls, server)).clone()
     }
 
     /// Checks that a server is alive, if there is a connection to it.
     pub(crate) fn probe(&self, server: SocketAddr) {
-        if let Some(connection) = self.connections().get(&server) {
+        if let Some(connection) = self.connections.lock().or_abort().get(&server) {
             connection.probe();
         }
-    }
-
-    fn connections(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, Arc<Connection>>> {
-        self.connections.lock().or_abort()
     }
 }

@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, RwLock};
+use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
 use crate::panics::OrAbort as _;
@@ -84,7 +84,7 @@ impl Registry {
     /// A registry whose first interval begins now, in milliseconds since the Unix epoch.
     pub fn new(now_ms: u64) -> Self {
         let registry = Self::default();
-        locked(&registry.inner.interval).running_since_ms = now_ms;
+        registry.inner.interval.lock().or_abort().running_since_ms = now_ms;
         registry
     }
 
@@ -128,27 +128,27 @@ impl Registry {
 
     /// Has something measured each time before metrics are read, and not in between.
     pub fn before_reading(&self, measure: impl Fn() + Send + 'static) {
-        locked(&self.inner.before_reading).push(Box::new(measure));
+        self.inner.before_reading.lock().or_abort().push(Box::new(measure));
     }
 
     /// Ends the running interval and begins the next. To be called every [`INTERVAL`].
     pub fn rotate(&self, now_ms: u64) {
         for handle in self.inner.metrics.read().or_abort().values() {
             match handle {
-                Handle::Counter(counter) => locked(&counter.cell).rotate(),
-                Handle::Sample(sample) => locked(&sample.cell).rotate(),
+                Handle::Counter(counter) => counter.cell.lock().or_abort().rotate(),
+                Handle::Sample(sample) => sample.cell.lock().or_abort().rotate(),
                 Handle::Gauge(_) => {}
             }
         }
-        let mut interval = locked(&self.inner.interval);
+        let mut interval = self.inner.interval.lock().or_abort();
         interval.last_since_ms = Some(interval.running_since_ms);
         interval.running_since_ms = now_ms;
     }
 
     /// All metrics in the order of their names.
     pub fn read(&self) -> Readings {
-        locked(&self.inner.before_reading).iter().for_each(|measure| measure());
-        let interval = *locked(&self.inner.interval);
+        self.inner.before_reading.lock().or_abort().iter().for_each(|measure| measure());
+        let interval = *self.inner.interval.lock().or_abort();
         let whole = interval.last_since_ms.is_some();
         let metrics = self.inner.metrics.read().or_abort();
         let readings = metrics.iter().map(|(name, handle)| Reading { name: name.clone(), value: handle.read(whole) });
@@ -208,12 +208,12 @@ impl Handle {
         match self {
             Self::Gauge(gauge) => Value::Gauge(gauge.value()),
             Self::Counter(counter) => {
-                let cell = locked(&counter.cell);
+                let cell = counter.cell.lock().or_abort();
                 let recent = if whole_interval { cell.last } else { cell.running };
                 Value::Counter { recent, total: cell.before.sum + cell.running.sum }
             }
             Self::Sample(sample) => {
-                let cell = locked(&sample.cell);
+                let cell = sample.cell.lock().or_abort();
                 let aggregate = &cell.aggregate;
                 let (recent, buckets) =
                     if whole_interval { (aggregate.last, &cell.last) } else { (aggregate.running, &cell.running) };
@@ -243,12 +243,12 @@ impl Counter {
 
     /// Adds an amount, as one event.
     pub fn add(&self, amount: f64) {
-        locked(&self.cell).running.record(amount);
+        self.cell.lock().or_abort().running.record(amount);
     }
 
     /// Adds what is missing to a total that something else counts.
     pub fn raise_to(&self, total: f64) {
-        let mut cell = locked(&self.cell);
+        let mut cell = self.cell.lock().or_abort();
         let missing = total - (cell.before.sum + cell.running.sum);
         if missing > 0.0 {
             cell.running.record(missing);
@@ -283,14 +283,14 @@ pub struct Sample {
 impl Sample {
     /// Records a value.
     pub fn record(&self, value: f64) {
-        let mut cell = locked(&self.cell);
+        let mut cell = self.cell.lock().or_abort();
         cell.aggregate.running.record(value);
         cell.running.record(value);
     }
 
     /// Records several values with one lock, where one for each would be too slow.
     pub fn record_all(&self, values: &[f64]) {
-        let mut cell = locked(&self.cell);
+        let mut cell = self.cell.lock().or_abort();
         for value in values {
             cell.aggregate.running.record(*value);
             cell.running.record(*value);
@@ -421,10 +421,6 @@ impl Buckets {
     }
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().or_abort()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -473,8 +469,8 @@ mod tests {
         for value in [0.0, -1.0, f64::MIN_POSITIVE, f64::MAX, f64::INFINITY, f64::NAN] {
             sample.record(value);
         }
-        assert_eq!(locked(&sample.cell).running.0.iter().sum::<u32>(), 6);
-        let cell = locked(&sample.cell);
+        assert_eq!(sample.cell.lock().or_abort().running.0.iter().sum::<u32>(), 6);
+        let cell = sample.cell.lock().or_abort();
         assert!(cell.running.quantile(&cell.aggregate.running, 0.5) >= -1.0);
     }
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 
 use quorate_base::panics::OrAbort as _;
 use quorate_state::{Deregistration, Registration};
@@ -74,7 +74,7 @@ impl CatalogLog {
         let node = self.hash_name(&what.node);
         let only = service.map(|id| self.hash_name(id));
         let removed = [node, only.unwrap_or(0), 0]..=[node, only.unwrap_or(u64::MAX), u64::MAX];
-        self.logged().extract_if(removed, |_, _| true).for_each(drop);
+        self.logged.lock().or_abort().extract_if(removed, |_, _| true).for_each(drop);
         tracing::info!(node = what.node, service, check, client = %ClientAddress(client), "catalog entry deregistered");
     }
 
@@ -84,7 +84,7 @@ impl CatalogLog {
         let service = line.service.as_deref().unwrap_or_default();
         let key = [self.hash_name(&line.node), self.hash_name(service), self.hasher.hash_one(checks)];
         let hash = self.hasher.hash_one(line);
-        let mut logged = self.logged();
+        let mut logged = self.logged.lock().or_abort();
         if logged.len() >= ENTRIES_MAX && !logged.contains_key(&key) {
             // The next key is as good as a random one. Always taking the first would keep stale entries for ever.
             let evicted = logged.range(key..).chain(logged.iter()).next().map_or(key, |(next, _)| *next);
@@ -95,9 +95,5 @@ impl CatalogLog {
 
     fn hash_name(&self, name: &str) -> u64 {
         self.hasher.hash_one(name.to_lowercase())
-    }
-
-    fn logged(&self) -> MutexGuard<'_, BTreeMap<EntryKey, u64>> {
-        self.logged.lock().or_abort()
     }
 }

@@ -59,28 +59,28 @@ pub(crate) struct Findings {
 impl Stalls {
     /// Records new findings, and returns the previous ones.
     pub(crate) fn replace(&self, findings: Findings) -> Findings {
-        std::mem::replace(&mut *lock(&self.findings), findings)
+        std::mem::replace(&mut *self.findings.lock().or_abort(), findings)
     }
 
     /// What this server is waiting for, if it is stalled.
     pub(crate) fn own(&self) -> Option<Stall> {
-        lock(&self.findings).own
+        self.findings.lock().or_abort().own
     }
 
     /// Whether a vote would wait for the disk, and openraft with it.
     pub(crate) fn is_log_blocked(&self) -> bool {
-        lock(&self.findings).is_log_blocked
+        self.findings.lock().or_abort().is_log_blocked
     }
 
     /// Whether a follower of this leader is stalled.
     pub(crate) fn has_follower(&self, id: NodeId) -> bool {
-        lock(&self.findings).followers.contains(&id)
+        self.findings.lock().or_abort().followers.contains(&id)
     }
 
     /// The followers that were sent entries and have not acknowledged them. Any other that lags is waiting for this
     /// leader, whose disk may have the entries.
     pub(crate) fn unacknowledged(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
-        lock(&self.unacknowledged)
+        self.unacknowledged.lock().or_abort()
     }
 
     /// Ends this server's leadership in `term`, even if openraft can't record that.
@@ -95,7 +95,7 @@ impl Stalls {
 
     /// Notes a message from a leader. Returns whether that leader is news.
     pub(crate) fn hear(&self, leader: Vote) -> bool {
-        let mut heard = lock(&self.heard);
+        let mut heard = self.heard.lock().or_abort();
         let is_news = heard.is_none_or(|known| known.term < leader.term);
         if is_news {
             *heard = Some(leader);
@@ -106,15 +106,11 @@ impl Stalls {
 
     /// The newest term and its leader, given those that openraft reports on the server `own`.
     pub(crate) fn leader(&self, own: NodeId, term: u64, leader: Option<NodeId>) -> (u64, Option<NodeId>) {
-        match *lock(&self.heard) {
+        match *self.heard.lock().or_abort() {
             Some(heard) if heard.term > term || heard.term == term && leader.is_none() => {
                 (heard.term, Some(heard.node))
             }
             _ => (term, leader.filter(|leader| *leader != own || !self.has_ended(term))),
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().or_abort()
 }

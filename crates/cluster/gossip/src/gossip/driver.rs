@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_base::network::Datagrams;
+use quorate_base::panics::OrAbort as _;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{broadcast, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::locked;
 use super::shared::{Shared, Warning, stopped};
 use crate::pool::{Asked, Effect, Member, QueryId, Report, Response};
 use crate::wire::codec;
@@ -37,7 +37,7 @@ impl Driver {
     pub(super) async fn run(self, mut is_stopped: watch::Receiver<bool>) {
         let mut buffer = vec![0; BUFFER_BYTES];
         loop {
-            let deadline = locked(&self.shared.pool).deadline();
+            let deadline = self.shared.pool.lock().or_abort().deadline();
             tokio::select! {
                 biased;
                 () = stopped(&mut is_stopped) => break,
@@ -48,7 +48,7 @@ impl Driver {
             self.perform_effects().await;
         }
         // So that nobody is waiting for answers any more.
-        locked(&self.shared.askers).clear();
+        self.shared.askers.lock().or_abort().clear();
     }
 
     async fn wait_until(&self, deadline: Option<Duration>) {
@@ -59,7 +59,7 @@ impl Driver {
     }
 
     fn tick(&self) {
-        locked(&self.shared.pool).tick(self.shared.now());
+        self.shared.pool.lock().or_abort().tick(self.shared.now());
     }
 
     async fn receive(&self, received: io::Result<(usize, SocketAddr)>, buffer: &[u8]) {
@@ -78,7 +78,7 @@ impl Driver {
                 if opened.malformed > 0 {
                     shared.metrics.packets_dropped.increment();
                 }
-                locked(&shared.pool).receive(shared.now(), from, &opened.messages);
+                shared.pool.lock().or_abort().receive(shared.now(), from, &opened.messages);
             }
             Err(reason) => {
                 shared.metrics.packets_dropped.increment();
@@ -90,7 +90,7 @@ impl Driver {
 
     async fn perform_effects(&self) {
         loop {
-            let Some(effect) = locked(&self.shared.pool).next_effect() else { return };
+            let Some(effect) = self.shared.pool.lock().or_abort().next_effect() else { return };
             match effect {
                 Effect::Send { to, messages } => self.send(&[to], &messages).await,
                 Effect::Spread { to, messages } => {
@@ -164,7 +164,7 @@ impl Driver {
                 self.answer(asked, answer);
             }
             Report::Responded(query, response) => self.pass_on_response(query, response),
-            Report::QueryEnded(query) => drop(locked(&shared.askers).remove(&query)),
+            Report::QueryEnded(query) => drop(shared.askers.lock().or_abort().remove(&query)),
             Report::Rejoin(address) => shared.spawn(shared.clone().rejoin(address)),
             Report::Departed => tracing::info!("left the pool"),
         }
@@ -184,7 +184,7 @@ impl Driver {
     }
 
     fn pass_on_response(&self, query: QueryId, response: Response) {
-        let sent = locked(&self.shared.askers).get(&query).map(|asker| asker.try_send(response));
+        let sent = self.shared.askers.lock().or_abort().get(&query).map(|asker| asker.try_send(response));
         if let Some(Err(TrySendError::Full(_))) = sent {
             self.shared.metrics.answers_missed.increment();
         }

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use quorate_base::Host;
+use quorate_base::panics::OrAbort as _;
 use tokio::sync::Mutex as Turn;
 
-use super::locked;
 use super::settings::StartError;
 use crate::keyring::{FILE, Key, Keyring, KeyringError};
 use crate::wire::message::Name;
@@ -37,7 +37,7 @@ impl Keys {
     }
 
     pub(super) fn current(&self) -> Arc<Keyring> {
-        locked(&self.current).clone()
+        self.current.lock().or_abort().clone()
     }
 
     /// Does what a member asks for.
@@ -74,7 +74,7 @@ impl Keys {
             let ending = || Err(io::Error::other("this member is stopping"));
             saving.unwrap_or_else(ending).map_err(|error| format!("the keys can't be saved: {error}"))?;
         }
-        *locked(&self.current) = keyring;
+        *self.current.lock().or_abort() = keyring;
         Ok(())
     }
 }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::Host;
+use quorate_base::panics::OrAbort as _;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use super::locked;
 use super::shared::{Shared, stopped};
 use crate::pool::{SAVED_MEMBERS_MAX, SavedState};
 use quorate_base::text_file;
@@ -53,7 +53,7 @@ pub(super) async fn keep(shared: Arc<Shared>, directory: PathBuf, mut is_stopped
             ended = timeout(SAVE_AFTER, stopped(&mut is_stopped)) => ended.is_ok(),
             () = first_member(&shared), if saved.members.is_empty() => false,
         };
-        let state = locked(&shared.pool).saved_state();
+        let state = shared.pool.lock().or_abort().saved_state();
         if state != saved {
             let started = Instant::now();
             save(&shared.host, &directory, &state).await;
@@ -65,7 +65,7 @@ pub(super) async fn keep(shared: Arc<Shared>, directory: PathBuf, mut is_stopped
 
 /// Waits until there is a member to save. That can't be put off: after a crash, it may be the only way back to the pool.
 async fn first_member(shared: &Shared) {
-    while locked(&shared.pool).saved_state().members.is_empty() {
+    while shared.pool.lock().or_abort().saved_state().members.is_empty() {
         shared.unsaved.notified().await;
     }
 }

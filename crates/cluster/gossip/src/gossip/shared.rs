@@ -7,13 +7,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_base::Host;
+use quorate_base::panics::OrAbort as _;
 use quorate_base::throttle::LogThrottle;
 use tokio::sync::{Notify, Semaphore, broadcast, mpsc, watch};
 use tokio::time::Instant;
 
 use super::capacity::Capacity;
 use super::keys::Keys;
-use super::locked;
 use super::metrics::Metrics;
 use super::owner::Owner;
 use crate::pool::{Pool, QueryId, Response};
@@ -78,7 +78,7 @@ impl Shared {
 
     /// Uses the pool. The driver carries out the resulting effects.
     pub(super) fn with_pool<T>(&self, work: impl FnOnce(&mut Pool, Duration) -> T) -> T {
-        let result = work(&mut locked(&self.pool), self.now());
+        let result = work(&mut self.pool.lock().or_abort(), self.now());
         self.used.notify_one();
         result
     }

@@ -3,8 +3,8 @@
 use std::sync::Weak;
 
 use quorate_base::metrics::Registry;
+use quorate_base::panics::OrAbort as _;
 
-use super::locked;
 use super::shared::Shared;
 use crate::swim::Class;
 
@@ -33,7 +33,7 @@ pub(super) fn publish(registry: &Registry, shared: Weak<Shared>) {
     .map(|(name, class)| (registry.sample(name), class));
     registry.before_reading(move || {
         let Some(shared) = shared.upgrade() else { return };
-        let pool = locked(&shared.pool);
+        let pool = shared.pool.lock().or_abort();
         let swim = pool.swim().counters();
         let own = pool.counters();
         let totals = [

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 use std::net::{IpAddr, Ipv4Addr};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_base::account::Charge;
@@ -159,7 +159,7 @@ impl ConsulPeer {
 
     fn standing_now(&self) -> Result<Asker, Refusal> {
         let now = Instant::now();
-        if let Some((standing, _)) = self.verdict().as_ref().filter(|(_, expiry)| now < *expiry) {
+        if let Some((standing, _)) = self.verdict.lock().or_abort().as_ref().filter(|(_, expiry)| now < *expiry) {
             return standing.clone();
         }
         let standing = callers::admit(&self.node, self.address);
@@ -169,10 +169,6 @@ impl ConsulPeer {
 
     pub(super) fn remember(&self, standing: Result<Asker, Refusal>) {
         let ttl = if standing.is_ok() { STANDING_TTL } else { GOSSIP_POLL };
-        *self.verdict() = Some((standing, Instant::now() + ttl));
-    }
-
-    fn verdict(&self) -> MutexGuard<'_, Option<Verdict>> {
-        self.verdict.lock().or_abort()
+        *self.verdict.lock().or_abort() = Some((standing, Instant::now() + ttl));
     }
 }

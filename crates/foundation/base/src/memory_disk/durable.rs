@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use super::lock;
 use super::pages::Pages;
+use crate::panics::OrAbort as _;
 use crate::split_mix::SplitMix64;
 
 /// The durable side of a file, shared by all its names.
@@ -126,7 +126,7 @@ impl DurableNames {
             }
         }
         let left = self.names.iter().map(|(path, file)| {
-            let mut file = lock(file);
+            let mut file = file.lock().or_abort();
             if lies {
                 file.forget_unsynced();
             }

@@ -4,7 +4,6 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex};
 
-use super::lock;
 use crate::panics::OrAbort as _;
 
 /// An operation on a disk.
@@ -60,24 +59,24 @@ struct GateState {
 impl Gate {
     /// Operations block from now on.
     pub fn close(&self) {
-        lock(&self.state).closed = true;
+        self.state.lock().or_abort().closed = true;
     }
 
     /// Lets all blocked operations continue.
     pub fn open(&self) {
-        lock(&self.state).closed = false;
+        self.state.lock().or_abort().closed = false;
         self.changed.notify_all();
     }
 
     /// Lets one operation pass: one that is blocked, or else the next to come.
     pub fn let_one_pass(&self) {
-        lock(&self.state).passes += 1;
+        self.state.lock().or_abort().passes += 1;
         self.changed.notify_all();
     }
 
     /// Waits until an operation is blocked.
     pub fn await_held(&self) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock().or_abort();
         while state.held == 0 {
             state = self.changed.wait(state).or_abort();
         }
@@ -85,7 +84,7 @@ impl Gate {
 
     /// Waits while the gate is closed.
     pub fn pass(&self) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock().or_abort();
         state.held += 1;
         self.changed.notify_all();
         while state.closed && state.passes == 0 {

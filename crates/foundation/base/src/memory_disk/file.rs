@@ -7,8 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use super::durable::{Change, SharedCopy};
 use super::faults::Operation;
 use super::pages::Pages;
-use super::{MemoryDisk, Space, Tree, lock};
+use super::{MemoryDisk, Space, Tree};
 use crate::disk::File;
+use crate::panics::OrAbort as _;
 
 /// The content of a file, as everybody reads it.
 pub(super) struct MemoryFile {
@@ -29,16 +30,16 @@ impl MemoryFile {
     }
 
     pub(super) fn content(&self) -> Pages {
-        lock(&self.content).clone()
+        self.content.lock().or_abort().clone()
     }
 
     /// Replaces the content, durably.
     pub(super) fn replace(&self, content: Pages) {
-        let mut present = lock(&self.content);
+        let mut present = self.content.lock().or_abort();
         self.space.give_back(present.length());
         self.space.take_always(content.length());
         if let Some(durable) = &self.durable {
-            let mut durable = lock(durable);
+            let mut durable = durable.lock().or_abort();
             durable.forget_unsynced();
             durable.note(Change::Length(0));
             durable.note(Change::Write { offset: 0, bytes: content.to_vec() });
@@ -48,7 +49,7 @@ impl MemoryFile {
     }
 
     pub(super) fn set_length(&self, length: u64) -> io::Result<()> {
-        let mut content = lock(&self.content);
+        let mut content = self.content.lock().or_abort();
         self.space.take(length.saturating_sub(content.length()))?;
         self.space.give_back(content.length().saturating_sub(length));
         content.set_length(length);
@@ -57,7 +58,7 @@ impl MemoryFile {
     }
 
     fn write(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let mut content = lock(&self.content);
+        let mut content = self.content.lock().or_abort();
         self.space.take((offset + bytes.len() as u64).saturating_sub(content.length()))?;
         content.write(bytes, offset);
         self.note(|| Change::Write { offset, bytes: bytes.to_vec() });
@@ -65,12 +66,12 @@ impl MemoryFile {
     }
 
     fn length(&self) -> u64 {
-        lock(&self.content).length()
+        self.content.lock().or_abort().length()
     }
 
     fn note(&self, change: impl FnOnce() -> Change) {
         if let Some(durable) = &self.durable {
-            lock(durable).note(change());
+            durable.lock().or_abort().note(change());
         }
     }
 }
@@ -101,7 +102,7 @@ impl OpenFile {
 impl File for OpenFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let _tree = self.begin(Operation::Read)?;
-        Ok(lock(&self.file.content).read(buffer, offset))
+        Ok(self.file.content.lock().or_abort().read(buffer, offset))
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
@@ -130,10 +131,10 @@ impl File for OpenFile {
         let Some(durable) = self.file.durable.as_ref().filter(|_| !tree.lies) else { return Ok(()) };
         if std::mem::take(&mut tree.sync_fails_next) {
             // Like a kernel that drops its dirty pages: the next sync won't report that they are lost.
-            lock(durable).tear(&mut tree.random);
+            durable.lock().or_abort().tear(&mut tree.random);
             return Err(io::Error::other("injected: the sync failed"));
         }
-        lock(durable).sync();
+        durable.lock().or_abort().sync();
         Ok(())
     }
 }

@@ -65,7 +65,7 @@ struct Space {
 
 impl Space {
     fn take(&self, bytes: u64) -> io::Result<()> {
-        let mut used = lock(&self.used);
+        let mut used = self.used.lock().or_abort();
         // Existing bytes can be overwritten even if the disk holds more than its capacity.
         if bytes > 0 && used.saturating_add(bytes) > self.capacity.load(Ordering::Relaxed) {
             return Err(io::ErrorKind::StorageFull.into());
@@ -76,11 +76,11 @@ impl Space {
 
     /// Takes space even if there is none left: the bytes are on the disk already.
     fn take_always(&self, bytes: u64) {
-        *lock(&self.used) += bytes;
+        *self.used.lock().or_abort() += bytes;
     }
 
     fn give_back(&self, bytes: u64) {
-        *lock(&self.used) -= bytes;
+        *self.used.lock().or_abort() -= bytes;
     }
 }
 
@@ -124,16 +124,16 @@ impl MemoryDisk {
     /// The space in use: the lengths of all files that have a name or are open.
     pub fn used_bytes(&self) -> u64 {
         let space = self.tree().space.clone();
-        *lock(&space.used)
+        *space.used.lock().or_abort()
     }
 
     fn tree(&self) -> MutexGuard<'_, Tree> {
-        lock(&self.0.tree)
+        self.0.tree.lock().or_abort()
     }
 
     /// Begins an operation: calls the hook, locks the tree and, for a change, checks that there is power.
     fn begin(&self, operation: Operation, path: &Path) -> io::Result<MutexGuard<'_, Tree>> {
-        let hook = lock(&self.0.hook).clone();
+        let hook = self.0.hook.lock().or_abort().clone();
         if let Some(hook) = hook {
             hook(operation, path)?;
         }
@@ -154,12 +154,12 @@ impl MemoryDisk {
 
     /// Calls `hook` before each operation.
     pub fn set_hook(&self, hook: impl Fn(Operation, &Path) -> io::Result<()> + Send + Sync + 'static) {
-        *lock(&self.0.hook) = Some(Arc::new(hook));
+        *self.0.hook.lock().or_abort() = Some(Arc::new(hook));
     }
 
     /// Ends all faults: removes the hook, lets syncs succeed and keeps the power on.
     pub fn mend(&self) {
-        *lock(&self.0.hook) = None;
+        *self.0.hook.lock().or_abort() = None;
         let mut tree = self.tree();
         tree.power_left = None;
         tree.sync_fails_next = false;
@@ -388,8 +388,4 @@ impl Drop for Held {
             tree.locked.remove(&self.path);
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().or_abort()
 }

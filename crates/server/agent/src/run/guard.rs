@@ -17,7 +17,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
@@ -76,20 +76,16 @@ pub(super) struct Guarded {
 impl Guard {
     /// Has a script killed if this process is.
     pub(super) fn watch(self: &Arc<Self>, script: Pid) -> Guarded {
-        let mut state = self.state();
+        let mut state = self.state.lock().or_abort();
         state.running.insert(script);
         state.send(&format!("+{script}\n"));
         Guarded { guard: self.clone(), script }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().or_abort()
     }
 }
 
 impl Drop for Guarded {
     fn drop(&mut self) {
-        let mut state = self.guard.state();
+        let mut state = self.guard.state.lock().or_abort();
         state.running.remove(&self.script);
         state.send(&format!("-{}\n", self.script));
     }

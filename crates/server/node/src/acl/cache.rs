@@ -4,7 +4,7 @@
 //! thousand tokens of one role share one entry in the second. Unknown secrets are never kept, so guessing evicts
 //! nothing.
 
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 
 use quorate_acl::{Authorizer, DefaultPolicy};
 use quorate_base::panics::OrAbort as _;
@@ -55,10 +55,6 @@ impl Default for Cache {
     }
 }
 
-fn lock<T>(table: &Mutex<T>) -> MutexGuard<'_, T> {
-    table.lock().or_abort()
-}
-
 /// What an entry with this many bytes of rules counts for. Even the largest is kept: compiling it for each request
 /// would cost more.
 fn weight(rules_bytes: usize) -> usize {
@@ -68,12 +64,12 @@ fn weight(rules_bytes: usize) -> usize {
 impl Cache {
     /// What is known about a secret, if `holds` accepts its source.
     pub(crate) fn get(&self, secret: &SecretDigest, holds: impl FnOnce(&Source) -> bool) -> Option<Arc<Held>> {
-        lock(&self.known).get(secret).filter(|(_, source)| holds(source)).map(|(held, _)| held.clone())
+        self.known.lock().or_abort().get(secret).filter(|(_, source)| holds(source)).map(|(held, _)| held.clone())
     }
 
     /// What the primary datacenter said about a secret, however long ago.
     pub(crate) fn resolved(&self, secret: &SecretDigest) -> Option<(Arc<Held>, Arc<Resolved>)> {
-        match lock(&self.known).get(secret)? {
+        match self.known.lock().or_abort().get(secret)? {
             (held, Source::Primary(resolved)) => Some((held.clone(), resolved.clone())),
             _ => None,
         }
@@ -81,12 +77,12 @@ impl Cache {
 
     /// Forgets all secrets.
     pub(crate) fn forget_all(&self) {
-        *lock(&self.known) = Generations::new(TABLE_BYTES_MAX);
+        *self.known.lock().or_abort() = Generations::new(TABLE_BYTES_MAX);
     }
 
     /// Forgets a secret.
     pub(crate) fn forget(&self, secret: &SecretDigest) {
-        lock(&self.known).remove(secret);
+        self.known.lock().or_abort().remove(secret);
     }
 
     /// Compiles the rules of a secret's holder, and keeps them.
@@ -99,14 +95,14 @@ impl Cache {
     ) -> Result<Arc<Held>, Refusal> {
         let held = self.compile(Bearer::Token(holder.accessor), &holder.rules, default)?;
         let held = Arc::new(Held { expires_ms: holder.expires_ms, ..held });
-        lock(&self.known).insert(secret, (held.clone(), source), weight(holder.bytes()));
+        self.known.lock().or_abort().insert(secret, (held.clone(), source), weight(holder.bytes()));
         Ok(held)
     }
 
     /// Compiles rules. This takes about 30 ms per megabyte, unless the same rules were compiled before.
     pub(crate) fn compile(&self, bearer: Bearer, rules: &[Arc<str>], default: DefaultPolicy) -> Result<Held, Refusal> {
         let digest = digest_of(rules, default);
-        let known = lock(&self.compiled).get(&digest).cloned();
+        let known = self.compiled.lock().or_abort().get(&digest).cloned();
         let authorizer = match known {
             Some(authorizer) => authorizer,
             None => {
@@ -116,7 +112,7 @@ impl Cache {
                 let parsed = parsed.map_err(unreadable)?;
                 let authorizer = Arc::new(Authorizer::new(parsed.iter().map(|it| &it.rules), default));
                 let bytes = rules.iter().map(|text| text.len()).sum();
-                lock(&self.compiled).insert(digest, authorizer.clone(), weight(bytes));
+                self.compiled.lock().or_abort().insert(digest, authorizer.clone(), weight(bytes));
                 authorizer
             }
         };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 
 use quorate_base::panics::OrAbort as _;
 use quorate_protocol::Query;
@@ -28,21 +28,17 @@ pub(crate) struct Mark {
 impl Marks {
     pub(crate) fn of(&self, query: &Query) -> Mark {
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(query);
-        Mark { hash, index: self.tables().iter().find_map(|table| table.get(&hash).copied()).unwrap_or(0) }
+        Mark { hash, index: self.0.lock().or_abort().iter().find_map(|table| table.get(&hash).copied()).unwrap_or(0) }
     }
 
     /// Records an answer. An index below the mark must come from the leader: the cluster is new and its indices have
     /// started over.
     pub(crate) fn note(&self, before: Mark, index: Index) {
-        let [newer, older] = &mut *self.tables();
+        let [newer, older] = &mut *self.0.lock().or_abort();
         if newer.len() >= QUERIES_MAX {
             *older = std::mem::take(newer);
         }
         let known = newer.entry(before.hash).or_insert_with(|| older.remove(&before.hash).unwrap_or(0));
         *known = if index < before.index { index } else { index.max(*known) };
-    }
-
-    fn tables(&self) -> MutexGuard<'_, Tables> {
-        self.0.lock().or_abort()
     }
 }

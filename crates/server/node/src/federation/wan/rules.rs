@@ -1,7 +1,7 @@
 //! Who may be in the WAN pool: servers of this federation whose datacenter was not removed, and others if allowed.
 
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 
 use quorate_base::panics::OrAbort as _;
 use quorate_consensus::BoxFuture;
@@ -40,7 +40,7 @@ impl Rules {
 
     /// Sets the federations that are admitted, and the datacenters that are not.
     pub(crate) fn set(&self, ids: Vec<Uuid>, removed: Vec<String>) {
-        *self.known() = Known { ids, removed };
+        *self.known.lock().or_abort() = Known { ids, removed };
     }
 
     /// Whether members may be at this address.
@@ -51,10 +51,6 @@ impl Rules {
                 Err(format!("{address} is in none of the networks that members may be in (serf_wan_allowed_cidrs)"))
             }
         }
-    }
-
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().or_abort()
     }
 }
 
@@ -70,7 +66,7 @@ impl Owner for Rules {
             })?;
             admit(datacenter)?;
         }
-        let mut known = self.known();
+        let mut known = self.known.lock().or_abort();
         if known.removed.iter().any(|removed| removed == datacenter) {
             return Err(format!("datacenter {datacenter:?} was removed; see quorate operator datacenters readmit"));
         }
