@@ -41,6 +41,11 @@ const UNITS: [(&str, i64); 8] = [
     ("h", 3_600 * 1_000_000_000),
 ];
 
+/// A duration as Go prints it, like `1m30s`.
+pub fn go_text(duration: std::time::Duration) -> String {
+    GoDuration(i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX)).to_string()
+}
+
 impl GoDuration {
     /// One second.
     pub const SECOND: Self = Self(1_000_000_000);

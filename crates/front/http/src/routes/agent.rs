@@ -4,10 +4,11 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use quorate_api as api;
+use quorate_base::duration::go_text;
 use quorate_protocol::PoolMember;
 use serde_json::json;
 
-use super::agent_stats::{Texts, go_text, stats};
+use super::agent_stats::{Texts, stats};
 use super::pool::{member_named, statistics, view};
 use crate::call::Call;
 use crate::reply::{Outcome, Refused};

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_base::duration::GoDuration;
+use quorate_base::duration::go_text;
 use quorate_protocol::{PoolMember, PoolStatistics, Role, Status, calls};
 
 use super::pool::ask_wan;
@@ -12,11 +12,6 @@ use super::status::own_status;
 use crate::call::Call;
 use crate::reply::Refused;
 use crate::settings::Settings;
-
-/// A duration as Go writes it.
-pub(super) fn go_text(duration: Duration) -> String {
-    GoDuration(i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX)).to_string()
-}
 
 /// Strings by name.
 pub(super) type Texts = BTreeMap<Cow<'static, str>, Cow<'static, str>>;

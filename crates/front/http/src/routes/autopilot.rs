@@ -79,14 +79,8 @@ async fn servers(call: &Call) -> Result<(ClusterHealth, Vec<Known>), Refused> {
 }
 
 /// What gossip says about a server, in serf's words.
-fn serf_status(member: Option<&PoolMember>) -> &'static str {
-    match member.map(|member| member.presence) {
-        Some(Presence::Alive) => "alive",
-        Some(Presence::Leaving) => "leaving",
-        Some(Presence::Left) => "left",
-        Some(Presence::Failed) => "failed",
-        None => "none",
-    }
+fn serf_status(member: Option<&PoolMember>) -> String {
+    member.map_or_else(|| "none".to_owned(), |member| member.presence.to_string())
 }
 
 /// The version of the API that a server serves.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use quorate_base::duration::GoDuration;
+use quorate_base::duration::go_text;
 use quorate_cloud::join::Query;
 use serde_json::{Value, json};
 
@@ -159,5 +159,5 @@ fn port(addresses: &[SocketAddr]) -> Value {
 }
 
 fn duration(duration: Duration) -> Value {
-    json!(GoDuration(i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX)).to_string())
+    json!(go_text(duration))
 }

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::header::{CONTENT_TYPE, HOST, HeaderValue};
 use hyper::{Method, Request, StatusCode};
+use quorate_base::duration::go_text;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::net::UnixStream;
@@ -18,7 +19,7 @@ use tokio::net::UnixStream;
 use super::body::BodyMode;
 use super::exchange::Received;
 use super::output::Tail;
-use super::{critical, dial, exchange, go_text, script};
+use super::{critical, dial, exchange, script};
 use crate::definition::Docker;
 use crate::machine::RunResult;
 

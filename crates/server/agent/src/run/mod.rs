@@ -29,6 +29,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use quorate_base::Host;
+use quorate_base::duration::go_text;
 use quorate_state::{CheckStatus, Secret};
 
 use crate::catalog::Catalog;
@@ -119,9 +120,4 @@ fn passing(output: impl Into<String>) -> RunResult {
 
 fn critical(output: impl Into<String>) -> RunResult {
     RunResult { status: CheckStatus::Critical, output: output.into() }
-}
-
-/// A duration as Go writes it.
-fn go_text(duration: Duration) -> String {
-    quorate_base::duration::GoDuration(i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX)).to_string()
 }

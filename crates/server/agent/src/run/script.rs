@@ -5,6 +5,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_base::duration::go_text;
 use quorate_state::CheckStatus;
 use tokio::net::unix::pipe::Receiver;
 use tokio::process::Command;
@@ -13,7 +14,7 @@ use super::guard::Guard;
 use super::orphans::Mark;
 use super::output::{Tail, output_pipe};
 use super::running::Running;
-use super::{critical, dial, go_text};
+use super::{critical, dial};
 use crate::machine::RunResult;
 
 pub(super) async fn run(
