@@ -1,7 +1,7 @@
 //! Sends the migration status to client agents, and collects their reports.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -44,20 +44,16 @@ pub(crate) struct Reports(Mutex<BTreeMap<String, (Report, Instant)>>);
 
 impl Reports {
     fn add(&self, agent: &str, report: Report) {
-        let mut table = self.lock();
+        let mut table = self.0.lock().or_abort();
         if table.insert(agent.to_owned(), (report, Instant::now())).is_none() {
             table.retain(|_, (_, at)| at.elapsed() < REPORT_TTL);
         }
     }
 
     fn recent(&self) -> BTreeMap<String, Report> {
-        let table = self.lock();
+        let table = self.0.lock().or_abort();
         let recent = table.iter().filter(|(_, (_, at))| at.elapsed() < REPORT_TTL);
         recent.map(|(agent, (report, _))| (agent.clone(), *report)).collect()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, (Report, Instant)>> {
-        self.0.lock().or_abort()
     }
 
     /// Answers a different node. Any may learn the migration status, as it may learn who leads.

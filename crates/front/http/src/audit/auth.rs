@@ -2,7 +2,7 @@
 //!
 //! The accessor comes with the caller's permissions. A server has the rest in its state; a client agent asks for it.
 
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_api::acl::Time;
@@ -75,7 +75,7 @@ impl Identities {
     }
 
     async fn cached(self: &Arc<Self>, caller: &Caller, accessor: Uuid) -> Auth {
-        let known = self.lock().get(&accessor).cloned();
+        let known = self.cache.lock().or_abort().get(&accessor).cloned();
         let (auth, is_new) = match known {
             Some((auth, asked)) if asked.elapsed() < REFRESH_INTERVAL => return auth,
             Some((auth, _)) => (auth, false),
@@ -107,10 +107,6 @@ impl Identities {
 
     fn keep(&self, accessor: Uuid, auth: Auth) {
         let bytes = size_of::<(Uuid, Auth, Instant)>() + auth.accessor_id.len() + auth.description.len();
-        self.lock().insert(accessor, (auth, Instant::now()), bytes);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Cache> {
-        self.cache.lock().or_abort()
+        self.cache.lock().or_abort().insert(accessor, (auth, Instant::now()), bytes);
     }
 }

@@ -3,7 +3,7 @@
 //! Each cached answer has a watch on its topics. As long as the watch is quiet the answer is current, and checking that
 //! takes one look-up, however large the answer is. Answers that nobody asks for are forgotten.
 
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 
 use quorate_base::panics::OrAbort as _;
 use quorate_protocol::Indexed;
@@ -29,13 +29,9 @@ impl AnswerCache {
         Self(Mutex::new(Generations::new(bytes_max)))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Generations<Asked, Entry>> {
-        self.0.lock().or_abort()
-    }
-
     /// The cached answer to a query, if nothing has touched it.
     pub(crate) fn get(&self, asked: &Asked) -> Option<Arc<Indexed>> {
-        let mut answers = self.lock();
+        let mut answers = self.0.lock().or_abort();
         let entry = answers.get(asked)?;
         if entry.watch.is_quiet() {
             return Some(entry.answer.clone());
@@ -51,7 +47,7 @@ impl AnswerCache {
     /// found. Returns whether it was cached.
     pub(crate) fn insert(&self, asked: Asked, answer: Arc<Indexed>, watch: Watch) -> bool {
         let weight = ANSWER_BYTES + asked.weight_bytes() + answer.weight_bytes();
-        let mut answers = self.lock();
+        let mut answers = self.0.lock().or_abort();
         let is_cached = answers.takes(weight) && watch.is_quiet();
         if is_cached {
             answers.insert(asked, Entry { answer, watch }, weight);

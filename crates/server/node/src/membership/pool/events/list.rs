@@ -68,13 +68,9 @@ impl Events {
         self.receiver.get().map(|receiver| receiver.services()).unwrap_or_default()
     }
 
-    fn seen(&self) -> MutexGuard<'_, Seen> {
-        self.seen.lock().or_abort()
-    }
-
     /// Marks an event as seen. Returns whether it is new.
     pub(crate) fn hear(&self, id: Uuid) -> bool {
-        let heard = &mut self.seen().heard;
+        let heard = &mut self.seen.lock().or_abort().heard;
         if heard.contains(&id) {
             return false;
         }
@@ -92,7 +88,7 @@ impl Events {
             return;
         }
         {
-            let listed = &mut self.seen().listed;
+            let listed = &mut self.seen.lock().or_abort().listed;
             if listed.len() == EVENTS_MAX {
                 listed.pop_front();
             }
@@ -103,7 +99,7 @@ impl Events {
 
     /// The events with this name, or all if it is empty; oldest first.
     pub(crate) fn list(&self, name: &str, permissions: &Permissions) -> EventList {
-        let listed = &self.seen().listed;
+        let listed = &self.seen.lock().or_abort().listed;
         let acl_filter = AclFilter::new(permissions);
         let named = listed.iter().filter(|event| name.is_empty() || event.name == name);
         let events: Vec<Event> =
