@@ -1,7 +1,7 @@
 //! The latest events that targeted this agent.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use quorate_base::panics::OrAbort as _;
 use quorate_protocol::{AclFilter, Event, EventList, Permissions, Resource};
