@@ -54,6 +54,7 @@ event NAME [TEXT]           tell everyone that something happened
 ask NAME [TEXT]             ask everyone
 keys                        which keys the members have
 install-key KEY             give everyone a new key; then use-key, and remove-key for the old one
+time NAME NAME              the estimated round-trip time between two members
 force-leave NAME [prune]    a failed member won't come back
 leave                       leave the pool
 quit                        end without a word
@@ -140,6 +141,10 @@ async fn run(gossip: &Gossip, words: &[&str]) -> Result<(), Failure> {
         ["install-key", key] => show(&gossip.ask_about_keys(InstallKey, Some(&Key::from_base64(key)?), 0).await?)?,
         ["use-key", key] => show(&gossip.ask_about_keys(UseKey, Some(&Key::from_base64(key)?), 0).await?)?,
         ["remove-key", key] => show(&gossip.ask_about_keys(RemoveKey, Some(&Key::from_base64(key)?), 0).await?)?,
+        ["time", one, other] => {
+            let coordinate = |name| gossip.coordinate_of(name).ok_or("not known yet");
+            println!("{:?}", coordinate(one)?.distance_to(&coordinate(other)?));
+        }
         ["force-leave", name] => gossip.force_leave(name, false)?,
         ["force-leave", name, "prune"] => gossip.force_leave(name, true)?,
         ["leave"] => gossip.leave(Duration::from_secs(10)).await?,
