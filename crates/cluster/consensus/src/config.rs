@@ -34,7 +34,7 @@ pub struct Config {
     /// Where the log and the snapshots are kept. Created if absent, locked while in use. [`Config::new`] asks for it.
     pub directory: PathBuf,
 
-    /// How often a leader sends heartbeats. Above a round trip, because a heartbeat that takes longer counts as lost.
+    /// How often a leader sends heartbeats.
     /// At most a quarter of `election_ms_min`, typically a fifth. Too short wakes idle machines; too long, and one lost
     /// message costs the leader its lease.
     pub heartbeat_ms: u64,

@@ -254,7 +254,7 @@ pub(crate) fn check_log_matches_snapshot(
 fn raft_config(config: &Config) -> Result<openraft::Config, StartError> {
     let raft = openraft::Config {
         cluster_name: "quorate".to_owned(),
-        // This is also how long an answer to a heartbeat may take. `pulse` triggers heartbeats more often.
+        // An unanswered heartbeat is repeated after this long. `pulse` triggers heartbeats more often.
         heartbeat_interval: config.election_ms_min / 2,
         election_timeout_min: config.election_ms_min,
         election_timeout_max: config.election_ms_max,

@@ -41,6 +41,18 @@ async fn a_death_that_everybody_notices_costs_a_third_of_a_second() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn slow_round_trips_cause_no_election() {
+    let cluster = Cluster::formed(3, |_| {}).await;
+    let terms = || Vec::from_iter(cluster.net.servers().iter().map(|(_, server)| server.status().borrow().term));
+    let before = terms();
+    for one_way in [100, 200] {
+        cluster.net.set_latency(ms(one_way));
+        tokio::time::sleep(ms(5_000)).await;
+        assert_eq!(terms(), before, "at {one_way} ms each way");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn one_follower_that_notices_is_enough() {
     for servers in [3, 5] {
         for noticing in [0, servers - 2] {

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
@@ -30,6 +31,10 @@ use crate::raft::state_machine::{SnapshotData, blocking};
 use crate::raft::type_config::{RaftId, RaftSnapshot, RaftVote, TypeConfig};
 use crate::snapshot::SnapshotFile;
 use crate::stall::Stalls;
+use crate::status::Role;
+
+/// How often one heartbeat is sent. That covers the silence after which a leader steps down.
+const HEARTBEAT_COPIES_MAX: u32 = 4;
 
 /// After this many failed chunks in a row, the transfer of a snapshot is given up for now.
 const SNAPSHOT_FAILURES_MAX: u32 = 5;
@@ -128,6 +133,23 @@ impl Network {
             TransportError::Unreachable(_) | TransportError::Refused(_) => Unreachable::new(&error).into(),
             TransportError::Failed(_) => NetworkError::new(&error).into(),
         })
+    }
+
+    /// Sends a heartbeat. openraft sends no further one until this ends, so one that may be lost is repeated before the
+    /// lease runs out. It may also just be slow, so the first answer to any copy counts, from when the first was sent.
+    async fn beat(&self, request: AppendEntries, interval: Duration) -> Result<RpcReply, CallError> {
+        let mut copies = FuturesUnordered::new();
+        for _ in 0..HEARTBEAT_COPIES_MAX {
+            copies.push(self.call(Rpc::Heartbeat(request.clone())));
+            if let Ok(Some(reply)) = tokio::time::timeout(interval, copies.next()).await {
+                return reply;
+            }
+            // A former leader's heartbeats would delay the election.
+            if self.shared.others.status.borrow().role != Role::Leader {
+                break;
+            }
+        }
+        Err(NetworkError::from_string("no answer to a heartbeat").into())
     }
 
     /// The commit index to send to the server: no more than this leader has applied. Otherwise a reader there could see
@@ -247,9 +269,7 @@ impl RaftNetworkV2<TypeConfig> for Network {
         let last = request.entries.last().map(|entry| entry.id).or(request.previous);
         request.committed = self.committed_to_tell(&request).await;
         let reply = if self.heartbeats {
-            // openraft sends no further heartbeat until this one ends, so a lost one must end before the lease does.
-            let reply = tokio::time::timeout(option.hard_ttl(), self.call(Rpc::Heartbeat(request))).await;
-            reply.map_err(|elapsed| NetworkError::new(&elapsed))?
+            self.beat(request, option.hard_ttl()).await
         } else {
             self.call(Rpc::AppendEntries(request)).await
         };
