@@ -68,6 +68,11 @@ pub fn trailers(code: Code, reason: &str) -> HeaderMap {
     trailers
 }
 
+/// Whether trailers have a status. A call that ends without one has failed.
+pub fn has_status(trailers: &HeaderMap) -> bool {
+    trailers.contains_key(STATUS)
+}
+
 /// The code and the reason in headers or trailers, unless the code is OK or absent.
 pub fn failure(headers: &HeaderMap) -> Option<(&str, String)> {
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());

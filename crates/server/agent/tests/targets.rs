@@ -227,7 +227,7 @@ async fn grpc_answer(
     assert_eq!(request.headers()["content-type"], "application/grpc");
     let asked = request.into_body().collect().await.unwrap().to_bytes();
     let serving = match asked.get(7..).unwrap_or_default() {
-        b"" | b"good" => 1,
+        b"" | b"good" | b"cut" => 1,
         b"bad" => 2,
         _ => 0,
     };
@@ -240,7 +240,9 @@ async fn grpc_answer(
         trailers.insert("grpc-status", HeaderValue::from_static("0"));
         frames.push(Ok(Frame::data(Bytes::from(vec![0, 0, 0, 0, 2, 8, serving]))));
     }
-    frames.push(Ok(Frame::trailers(trailers)));
+    if !asked.ends_with(b"cut") {
+        frames.push(Ok(Frame::trailers(trailers)));
+    }
     let body = StreamBody::new(futures_util::stream::iter(frames)).boxed();
     Ok(Response::builder().header("content-type", "application/grpc").body(body).unwrap())
 }
@@ -270,6 +272,11 @@ async fn grpc_asks_the_health_service() {
         (format!("{at}"), Passing, format!("gRPC check {at}: success")),
         (format!("{at}/good"), Passing, format!("gRPC check {at}/good: success")),
         (format!("{at}/bad"), Critical, format!("gRPC {at}/bad serving status: NOT_SERVING")),
+        (
+            format!("{at}/cut"),
+            Critical,
+            "rpc error: code = Internal desc = the answer ended without a status".to_owned(),
+        ),
         (format!("{at}/none"), Critical, "rpc error: code = NotFound desc = unknown service".to_owned()),
         (
             format!("{closed}"),

@@ -89,9 +89,8 @@ async fn call(stream: Box<dyn Stream>, scheme: &str, host: &Host, check: &Grpc) 
         refuse_error(&head.headers)?;
         let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await;
         let body = body.map_err(|_| "rpc error: code = Internal desc = the answer can't be read")?;
-        if let Some(trailers) = body.trailers() {
-            refuse_error(trailers)?;
-        }
+        let trailers = body.trailers().filter(|trailers| quorate_grpc::has_status(trailers));
+        refuse_error(trailers.ok_or("rpc error: code = Internal desc = the answer ended without a status")?)?;
         match read_health_reply(&body.to_bytes()) {
             Some(SERVING) => Ok(()),
             Some(status) => Err(format!("gRPC {} serving status: {}", check.endpoint, status_word(status))),
