@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use quorate_protocol::migration::Overview;
+use quorate_protocol::migration::{Kind, Overview, Participant};
 use quorate_state::Phase;
 use tokio::time::Instant;
 
 use crate::check::consul_leader;
 use crate::cluster::{Cluster, Error, Step};
-use crate::obstacles::is_unconfirmed;
+use crate::obstacles::{is_live, is_unconfirmed, names};
 use crate::run::{Outcome, Run};
 
 /// Consul restores no lock delays, so requests are held until the last one has ended. This much of that is tolerable.
@@ -47,6 +47,12 @@ impl<C: Cluster> Run<'_, C> {
 
     /// An earlier run may have handed the data back without bringing Consul's servers into both pools.
     async fn complete_joins(&self, mut overview: Overview) -> Result<(), Error> {
+        let is_in_own_pool =
+            |it: &Participant| is_live(it, Kind::ConsulServer) && !overview.separate.contains(&it.name);
+        if let Some(serving) = names(&overview, &is_in_own_pool).filter(|_| !overview.separate.is_empty()) {
+            let problem = "these Consul servers already have the data; nothing moves to those that -join names";
+            return Err(Error::Obstacles(vec![format!("{serving}: {problem}")]));
+        }
         overview.members.retain(|member| overview.separate.is_empty() || overview.separate.contains(&member.name));
         let problem = "found no leader of Consul; if its servers are in a pool of their own, name one with -join";
         match consul_leader(self.cluster, &overview).await {
