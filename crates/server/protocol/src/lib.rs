@@ -60,7 +60,7 @@ pub use pool::{KeyRequest, PoolKeys, PoolReply, PoolStatistics};
 pub use query::{
     AclQuery, Answer, Evaluator, Execution, FilterText, HealthQuery, Indexed, Instance, LONG_BYTES, NODE_META_MAX,
     NodeEntries, NodeMeta, NodeServices, Overview, Query, ServiceSummary, Summary, SummaryQuery, TAGS_MAX, Tags, Tally,
-    TokenFilter, TooCostly, Usage, Wanted, bytes_of, instances_on, is_health_long,
+    TokenFilter, TooCostly, Usage, Wanted, bytes_of, feed, instances_on, is_health_long,
 };
 pub use quorate_consensus::{BoxFuture, LogId, Member, NodeId, Progress, Role};
 pub use quorate_gossip::KeyReport;

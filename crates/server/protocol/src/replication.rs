@@ -81,13 +81,17 @@ impl Delta {
     }
 
     fn add_keys(&mut self, state: &State, prefix: &Key, since: Option<Index>) {
-        let deleted = since.and_then(|since| state.keys_deleted_after(since));
-        self.is_full = deleted.is_none();
-        let since = since.filter(|_| !self.is_full);
-        let deleted = deleted.into_iter().flatten().filter(|key| key.as_bytes().starts_with(prefix.as_bytes()));
-        self.changes.extend(deleted.map(|key| Change::Key(key.clone(), None)));
-        let written = state.keys_under(prefix.as_bytes()).filter(|(_, entry)| Some(entry.stamp.modified) > since);
-        self.changes.extend(written.map(|(key, entry)| Change::Key(key.clone(), Some(entry.clone()))));
+        let changed = since.and_then(|since| state.keys_changed_after(prefix, since));
+        self.is_full = changed.is_none();
+        match changed {
+            Some(keys) => {
+                self.changes.extend(keys.map(|key| Change::Key(key.clone(), state.key(key.as_bytes()).cloned())))
+            }
+            None => {
+                let all = state.keys_under(prefix.as_bytes());
+                self.changes.extend(all.map(|(key, entry)| Change::Key(key.clone(), Some(entry.clone()))));
+            }
+        }
     }
 
     fn add_config(&mut self, state: &State, since: Option<Index>) {

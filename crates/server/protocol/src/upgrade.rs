@@ -22,6 +22,7 @@ const NEEDED_FOR: [&str; FORMAT_NEWEST as usize - 1] = [
     "names of tokens, checks that follow sessions",
     "migrating from Consul",
     "finishing a migration from Consul",
+    "nothing: the change feed works as soon as all servers read it",
 ];
 
 /// The formats of a datacenter.

@@ -1,8 +1,20 @@
 //! What a command does besides answering: what it touches, and so whether it uses up its index.
 
-use crate::tables::{Name, fold};
-use crate::topic::NodeChange;
-use crate::{Changes, Index, Key, State, Topic};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::journal::{Before, JOURNAL_BYTES_MAX};
+use crate::tables::fold;
+use crate::{Changes, Index, Key, Node, Service, State, Topic, instance_order};
+
+/// What has changed about an instance or a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Aspect {
+    /// Its checks, which only answers about health show.
+    Checks,
+    /// What it was registered with, which all answers show.
+    Registration,
+}
 
 /// The effects of a command, collected while it is carried out.
 #[derive(Default)]
@@ -12,8 +24,10 @@ pub(crate) struct Effects {
     keys: Vec<Key>,
     /// The topics that need a mark.
     touched: Vec<Topic>,
-    /// The nodes with a change that affects all services on them. Those services need no marks of their own.
-    nodes: Vec<(NodeChange, Name)>,
+    /// The nodes with a change that affects all services on them, as they were before it.
+    nodes: Vec<(Aspect, Arc<Node>)>,
+    /// What goes into the journal, by the topic of its service's health.
+    instances: Vec<(Topic, Before)>,
     wrote_unwatched: bool,
     replaced: bool,
 }
@@ -34,9 +48,9 @@ impl Effects {
         self.touched.push(topic);
     }
 
-    /// Records a change of a node that affects all services on it.
-    pub(crate) fn touch_services_on(&mut self, node: &str, change: NodeChange) {
-        self.nodes.push((change, fold(node).into()));
+    /// Records a change of a node that affects all services on it. Call this before the change.
+    pub(crate) fn touch_services_on(&mut self, node: &Arc<Node>, aspect: Aspect) {
+        self.nodes.push((aspect, node.clone()));
     }
 
     /// Records a write that has no topic, such as that of a document. This can't be rolled back.
@@ -66,130 +80,105 @@ impl State {
         let keys_before = effects.keys.len();
         let touched_before = effects.touched.len();
         let nodes_before = effects.nodes.len();
+        let instances_before = effects.instances.len();
         let result = step(self, effects);
         if result.is_err() {
             *self = before;
             effects.keys.truncate(keys_before);
             effects.touched.truncate(touched_before);
             effects.nodes.truncate(nodes_before);
+            effects.instances.truncate(instances_before);
         }
         result
     }
 
-    /// Marks what a command touched, and adds it to `changes`.
-    pub(crate) fn settle(&mut self, effects: Effects, changes: &mut Changes) {
+    /// The topics that show an aspect of an instance in the catalog.
+    pub(crate) fn topics_of(&self, service: &Service, aspect: Aspect) -> impl Iterator<Item = Topic> + use<> {
+        let in_mesh = self.catalog.mesh_name(service);
+        let health = [Some(Topic::health(&service.name)), in_mesh.cloned().map(Topic::MeshHealth)];
+        let registration = match aspect {
+            Aspect::Checks => [None, None],
+            Aspect::Registration => [Some(Topic::service(&service.name)), in_mesh.cloned().map(Topic::MeshService)],
+        };
+        health.into_iter().chain(registration).flatten()
+    }
+
+    /// Records a change of an instance that is in the catalog. Call this before the change, and for a new registration
+    /// after it, too.
+    pub(crate) fn touch_instance(&self, service: &Arc<Service>, aspect: Aspect, effects: &mut Effects) {
+        let Some(node) = self.node(&service.node) else { return };
+        for topic in self.topics_of(service, aspect) {
+            if is_journaled(&topic) && self.can_mark(&topic) {
+                effects.instances.push((topic.clone(), (node.clone(), service.clone())));
+            }
+            effects.touch(topic);
+        }
+    }
+
+    /// Touches the instances on the nodes that have changed: once, however often the command changed a node.
+    fn spread_node_changes(&self, effects: &mut Effects) {
+        let changes = std::mem::take(&mut effects.nodes);
+        let mut nodes = BTreeMap::new();
+        for (aspect, node) in &changes {
+            let (widest, _) = nodes.entry(fold(&node.name)).or_insert((*aspect, node));
+            *widest = (*widest).max(*aspect);
+        }
+        for (name, (aspect, _)) in &nodes {
+            self.services_on(name).for_each(|service| self.touch_instance(service, *aspect, effects));
+        }
+        for (_, (node, _)) in &mut effects.instances {
+            if let Some((_, before)) = nodes.get(&*fold(&node.name)) {
+                node.clone_from(before);
+            }
+        }
+    }
+
+    /// Marks what a command touched, and adds it to the journal and to `changes`.
+    pub(crate) fn settle(&mut self, mut effects: Effects, changes: &mut Changes) {
         changes.everything |= effects.replaced;
         if !effects.wrote() {
             return;
         }
-        let Effects { index, keys, mut touched, nodes, wrote_unwatched: _, replaced: _ } = effects;
+        self.spread_node_changes(&mut effects);
+        let Effects { index, keys, mut touched, instances, .. } = effects;
         self.header.index = index;
         touched.sort_unstable();
         touched.dedup();
+        self.add_to_journal(&touched, instances);
         for topic in &touched {
             if self.can_mark(topic) {
                 self.mark(topic, index);
             }
         }
         // If everything has to be looked at again, nobody needs a list.
-        let is_listed = !changes.everything;
-        if is_listed {
+        if !changes.everything {
             changes.topics.extend(keys.into_iter().map(Topic::Key).chain(touched));
-        }
-        for (change, node) in nodes {
-            if change == NodeChange::Checks && self.node(&node).is_some() {
-                self.marks.set_own_checks(&node, index);
-            }
-            if is_listed {
-                self.report_services_on(change, node, changes);
-            }
         }
     }
 
-    /// Reports all services on a node as touched, once per batch. Services added to it later report themselves.
-    fn report_services_on(&self, change: NodeChange, node: Name, changes: &mut Changes) {
-        if changes.reported.contains(&(change, node.clone())) {
-            return;
+    /// `touched` is sorted, and not marked yet.
+    fn add_to_journal(&mut self, touched: &[Topic], mut instances: Vec<(Topic, Before)>) {
+        fn order((topic, (node, service)): &(Topic, Before)) -> impl Ord {
+            (topic, instance_order(&node.name, &service.id))
         }
-        for service in self.services_on(&node) {
-            if change == NodeChange::Itself {
-                changes.topics.insert(Topic::service(&service.name));
+        // The sort is stable, so what stays of each instance is its version from before the command.
+        instances.sort_by(|one, other| order(one).cmp(&order(other)));
+        instances.dedup_by(|later, earlier| order(later) == order(earlier));
+        let mut instances = instances.into_iter().peekable();
+        for topic in touched {
+            if !is_journaled(topic) || !self.can_mark(topic) {
+                continue;
             }
-            changes.topics.insert(Topic::health(&service.name));
-            if let Some(name) = self.catalog.mesh_name(service) {
-                if change == NodeChange::Itself {
-                    changes.topics.insert(Topic::MeshService(name.clone()));
-                }
-                changes.topics.insert(Topic::MeshHealth(name.clone()));
-            }
+            // A service without a mark may have had one that was reaped.
+            let previous = self.last_change(topic).max(self.marks.get(topic).unwrap_or(self.header.reaped));
+            let own = std::iter::from_fn(|| instances.next_if(|(other, _)| other == topic));
+            let own = own.map(|(_, before)| before).collect();
+            self.journal.add(topic, previous, self.header.index, self.header.clock_ms, own);
+            self.journal.trim(self.header.clock_ms, JOURNAL_BYTES_MAX);
         }
-        changes.reported.insert((change, node));
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{Check, CheckStatus, Command, Node, Operation, Registration, Service};
-
-    /// Enough services that a mark for each of them can't be missed.
-    const SERVICES: usize = 50;
-
-    /// A node `n` with many services.
-    fn crowded() -> State {
-        let mut state = State::new();
-        for number in 0..SERVICES {
-            let name = format!("service-{number}");
-            let service = Service { node: "n".into(), id: name.clone(), name, ..Service::default() };
-            register(&mut state, 2, Registration { service: Some(service), ..on_node() }, &mut Changes::default());
-        }
-        state
-    }
-
-    fn on_node() -> Registration {
-        let node = Node { name: "n".into(), address: "10.0.0.1".into(), ..Node::default() };
-        Registration { node, ..Registration::default() }
-    }
-
-    fn register(state: &mut State, index: Index, registration: Registration, changes: &mut Changes) {
-        state.apply(index, Command { now_ms: 1, operation: Operation::Register(Box::new(registration)) }, changes);
-    }
-
-    fn flip(state: &mut State, index: Index, status: CheckStatus, changes: &mut Changes) {
-        let check = Check { node: "n".into(), id: "own".into(), status, ..Check::default() };
-        register(state, index, Registration { checks: vec![check], ..on_node() }, changes);
-    }
-
-    #[test]
-    fn a_check_of_a_node_changes_the_health_of_its_services_without_marking_them() {
-        let mut state = crowded();
-        flip(&mut state, 3, CheckStatus::Passing, &mut Changes::default());
-        flip(&mut state, 4, CheckStatus::Critical, &mut Changes::default());
-        let marked: Vec<_> =
-            state.marks.iter().filter(|(_, index)| *index == 4).map(|(topic, _)| topic.clone()).collect();
-        let passing = CheckStatus::Passing;
-        let critical = CheckStatus::Critical;
-        let expected = [Topic::node_checks("n"), Topic::Checks, Topic::ChecksIn(passing), Topic::ChecksIn(critical)];
-        assert_eq!(marked, expected);
-        for number in 0..SERVICES {
-            let name = format!("service-{number}");
-            assert_eq!(state.last_change(&Topic::health(&name)), 4);
-            assert_eq!(state.last_change(&Topic::service(&name)), 2);
-        }
-    }
-
-    #[test]
-    fn services_on_a_node_whose_check_changes_are_reported_once_per_batch() {
-        let mut state = crowded();
-        let mut changes = Changes::default();
-        let of_services =
-            |changes: &Changes| changes.topics.iter().filter(|topic| matches!(topic, Topic::Health(_))).count();
-        flip(&mut state, 3, CheckStatus::Passing, &mut changes);
-        assert_eq!(of_services(&changes), SERVICES);
-        // What was reported already is not visited again.
-        changes.topics.clear();
-        flip(&mut state, 4, CheckStatus::Critical, &mut changes);
-        assert_eq!(of_services(&changes), 0);
-        assert!(changes.topics.contains(&Topic::Checks));
-    }
+fn is_journaled(topic: &Topic) -> bool {
+    matches!(topic, Topic::Health(_) | Topic::MeshHealth(_))
 }

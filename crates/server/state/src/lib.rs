@@ -15,13 +15,17 @@
 mod apply;
 mod command;
 mod effects;
+mod journal;
+mod length;
 mod marks;
+mod mirror;
 mod query;
 mod record;
 mod records;
 mod response;
 mod state;
 mod tables;
+mod timeline;
 mod topic;
 mod types;
 
@@ -29,6 +33,8 @@ pub use apply::{
     QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, TXN_ANSWER_BYTES_MAX, validate_meta, validate_query, validate_tags,
 };
 pub use command::*;
+pub use length::{Length, bytes_of};
+pub use query::{ChangedInstance, OnNode, instance_order};
 pub use quorate_base::quote::quote;
 pub use record::*;
 pub use records::StateBuilder;

@@ -1,22 +1,17 @@
 //! When each topic last changed.
 //!
 //! Things that carry their own last change need no mark. Keys have it in their entries and tombstones; live sessions,
-//! coordinates and autopilot's configuration have it in themselves. A change that affects all services on a node doesn't mark each of them either, since there
-//! may be thousands. Instead the node's stamp says when the node changed, and `own_checks` when its own checks did; a
-//! query about a service looks at the nodes of its instances.
+//! coordinates and autopilot's configuration have it in themselves.
 
-use crate::tables::{Name, Set, Table};
+use crate::tables::{Set, Table};
 use crate::{Index, Topic};
 
 /// The last change of every topic that needs a mark.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Marks {
     changed: Table<Topic, Mark>,
     /// The topics in `changed` that no longer exist, by index, so that the oldest is found without a search.
     dead: Set<(Index, Topic)>,
-    /// When a check of the node itself last changed, by the node's folded name. It affects the health of all services
-    /// that are on the node now. In records it appears as marks of those services.
-    own_checks: Table<Name, Index>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -81,25 +76,5 @@ impl Marks {
         self.dead.remove(&oldest);
         self.changed.remove(&oldest.1);
         Some(oldest.0)
-    }
-
-    /// When a check of the node itself last changed; 0 if no service is affected by it any more.
-    pub(crate) fn own_checks(&self, node: &str) -> Index {
-        self.own_checks.get(node).copied().unwrap_or(0)
-    }
-
-    /// The nodes whose own checks have changed, each with the index of the last change.
-    pub(crate) fn nodes(&self) -> impl Iterator<Item = (&Name, Index)> + use<'_> {
-        self.own_checks.iter().map(|(node, index)| (node, *index))
-    }
-
-    /// Records that a check of the node itself changed.
-    pub(crate) fn set_own_checks(&mut self, node: &Name, index: Index) {
-        self.own_checks.insert(node.clone(), index);
-    }
-
-    /// Forgets a node that is gone, after its last service.
-    pub(crate) fn forget_node(&mut self, node: &str) {
-        self.own_checks.remove(node);
     }
 }

@@ -1,9 +1,9 @@
 //! Turns the state into records, and records into a state.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::apply::Staging;
+use crate::effects::Aspect;
 use crate::{AclEntry, Header, Index, Key, KeyEntry, Record, SessionId, State, Topic};
 
 impl State {
@@ -33,7 +33,9 @@ impl State {
             config,
             service_ca,
             migration,
-            marks: _,
+            marks,
+            journal: _,
+            timeline: _,
             staging: _,
         } = self;
         std::iter::once(Record::Header(*header))
@@ -56,36 +58,19 @@ impl State {
             .chain(keys.entries().map(|(key, entry)| Record::Key(key.clone(), entry.clone())))
             .chain(keys.tombstones().map(|(key, index)| Record::Tombstone(key.clone(), *index)))
             .chain(keys.delays().map(|(key, until_ms)| Record::LockDelay(key.clone(), *until_ms)))
-            .chain(self.marks_as_recorded().map(|(topic, index)| Record::Mark(topic, index)))
+            .chain(marks.iter().map(|(topic, index)| Record::Mark(topic.clone(), index)))
     }
 
-    /// The marks as records carry them. There, the mark of a service's health includes changes to its nodes' own
-    /// checks.
-    pub(crate) fn marks_as_recorded(&self) -> impl Iterator<Item = (Topic, Index)> + use<'_> {
-        let newer = Arc::new(self.newer_health());
-        let marks = {
-            let newer = newer.clone();
-            self.marks.iter().filter(move |(topic, _)| !newer.contains_key(*topic))
-        };
-        let newer: Vec<_> = newer.iter().map(|(topic, index)| (topic.clone(), *index)).collect();
-        marks.map(|(topic, index)| (topic.clone(), index)).chain(newer)
-    }
-
-    /// The services whose health was last changed by a check of a node itself, and when.
-    fn newer_health(&self) -> BTreeMap<Topic, Index> {
-        let mut newer = BTreeMap::new();
-        for (node, index) in self.marks.nodes() {
-            for service in self.services_on(node) {
-                let in_mesh = self.catalog.mesh_name(service).cloned().map(Topic::MeshHealth);
-                for topic in in_mesh.into_iter().chain([Topic::health(&service.name)]) {
-                    if self.can_mark(&topic) && self.marks.get(&topic).unwrap_or(0) < index {
-                        let known = newer.entry(topic).or_insert(index);
-                        *known = index.max(*known);
-                    }
+    /// Releases up to 090f572 marked no service when its node changed.
+    fn mark_services_on_changed_nodes(&mut self) {
+        let loaded = self.clone();
+        for node in loaded.nodes().filter(|node| node.stamp.modified > node.stamp.created) {
+            for topic in loaded.services_on(&node.name).flat_map(|it| loaded.topics_of(it, Aspect::Registration)) {
+                if self.can_mark(&topic) && self.last_change(&topic) < node.stamp.modified {
+                    self.mark(&topic, node.stamp.modified);
                 }
             }
         }
-        newer
     }
 
     /// Starts building a state from records.
@@ -222,7 +207,12 @@ impl StateBuilder {
 
     /// The finished state.
     pub fn finish(self) -> State {
+        // A restore brings no marks: its own index covers everything.
+        let has_marks = !self.marks.is_empty();
         let mut state = self.pause();
+        if has_marks {
+            state.mark_services_on_changed_nodes();
+        }
         let orphans: Vec<(SessionId, Key)> =
             state.keys.holds().filter(|(session, _)| state.sessions.get(*session).is_none()).cloned().collect();
         for (_, key) in orphans {

@@ -4,15 +4,16 @@
 //! when each topic last changed. Nothing here is ever locked: readers hold a clone, and the single writer publishes a
 //! new clone after each batch.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use uuid::Uuid;
 
 use crate::apply::Staging;
+use crate::journal::Journal;
 use crate::marks::Marks;
 use crate::tables::{Acl, Catalog, Config, Coordinates, Documents, Federated, Keys, Queries, Sessions};
-use crate::{Autopilot, BuiltInCa, Format, Header, Index, Key, Migration, ServiceCa, Topic};
+use crate::timeline::Timeline;
+use crate::{Autopilot, BuiltInCa, Format, Header, Index, Key, Migration, ServiceCa};
 
 /// The replicated data. Cloning it increments some twenty reference counts; all entries are shared.
 #[derive(Clone, Debug, Default)]
@@ -36,15 +37,16 @@ pub struct State {
     /// `None` unless these servers take over from Consul's.
     pub(crate) migration: Option<Arc<Migration>>,
     pub(crate) marks: Marks,
+    pub(crate) journal: Journal,
+    pub(crate) timeline: Timeline,
     /// The unfinished restore, which nobody sees until it is complete.
     pub(crate) staging: Option<Arc<Staging>>,
 }
 
-/// Two states are equal if their entries are, and if each topic last changed at the same index, however each state
-/// stores that.
+/// Two states are equal if their entries are, and if each topic last changed at the same index. How much
+/// of the past they remember makes no difference.
 impl PartialEq for State {
     fn eq(&self, other: &Self) -> bool {
-        let own = |state: &Self| -> BTreeMap<Topic, Index> { state.marks_as_recorded().collect() };
         self.header == other.header
             && self.keys == other.keys
             && self.catalog == other.catalog
@@ -60,8 +62,7 @@ impl PartialEq for State {
             && self.service_ca == other.service_ca
             && self.migration == other.migration
             && self.staging == other.staging
-            && self.marks.dead().eq(other.marks.dead())
-            && own(self) == own(other)
+            && self.marks == other.marks
     }
 }
 

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::tables::{Name, fold};
-use crate::{CheckStatus, Key, SessionId};
+use crate::tables::fold;
+use crate::{CheckStatus, Key, Reach, SessionId};
 
 /// Something that can change. The names of nodes and services are folded here, since they match regardless of case; use
 /// the constructors.
@@ -113,6 +113,14 @@ impl Topic {
         Self::MeshHealth(fold(name).into())
     }
 
+    /// The health of a service's instances, or of those through which the mesh reaches it.
+    pub fn health_of(reach: Reach, name: &str) -> Self {
+        match reach {
+            Reach::Direct => Self::health(name),
+            Reach::Mesh => Self::mesh_health(name),
+        }
+    }
+
     /// The config entries of one kind.
     pub fn config_kind(kind: &str) -> Self {
         Self::ConfigKind(kind.into())
@@ -134,22 +142,11 @@ impl Topic {
     }
 }
 
-/// A change to a node that affects every service on it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum NodeChange {
-    /// Its name, address or metadata, which appear in all answers about its services.
-    Itself,
-    /// Its own checks, which appear in all answers about the health of its services.
-    Checks,
-}
-
 /// What a batch of commands touched.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Changes {
     /// The topics touched.
     pub topics: BTreeSet<Topic>,
-    /// The nodes whose services are all in `topics` already, and why.
-    pub(crate) reported: BTreeSet<(NodeChange, Name)>,
     /// The whole state was replaced, so every waiting query must be answered immediately.
     pub everything: bool,
 }

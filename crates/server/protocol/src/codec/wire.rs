@@ -28,6 +28,9 @@ pub enum Malformed {
     /// A text that is not UTF-8.
     #[error("a text that is not UTF-8")]
     Text,
+    /// Lists that can't be subscribed to together.
+    #[error("an invalid subscription")]
+    Subscription,
     /// A tag that this version doesn't know.
     #[error("the unknown tag {0}")]
     Tag(u8),

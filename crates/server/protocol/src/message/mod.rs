@@ -5,6 +5,7 @@
 //! have been carried out, who leads, whether to try again.
 
 mod federation;
+mod feed;
 mod inspect;
 mod mesh;
 mod placement;

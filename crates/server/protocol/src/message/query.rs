@@ -36,6 +36,7 @@ wire_enum!(Query {
     26 = MeshHealth(query) since 9,
     27 = ServiceRoots since 9,
     28 = Config(query) since 9,
+    29 = Changes(subscription) since 13,
     50 = Summary(query) since 5,
 });
 wire_enum!(AclQuery {
@@ -73,6 +74,7 @@ wire_enum!(Answer {
     17 = Acl(entries) since 5,
     18 = ServiceRoots(roots) since 9,
     19 = Json(text) since 9,
+    29 = Changes(batch) since 13,
     50 = Summary(summary) since 5,
 });
 wire_struct!(NodeServices { node, has_services, services });

@@ -106,6 +106,11 @@ impl Permissions {
         }
     }
 
+    /// Differs between different rules, whoever holds them.
+    pub(crate) fn rules_digest(&self) -> Option<&[u8; 32]> {
+        self.held.as_ref().map(|held| &held.digest)
+    }
+
     /// The topics that a change of these permissions touches.
     pub fn topics(&self) -> impl Iterator<Item = Topic> + use<> {
         self.accessor().into_iter().flat_map(|accessor| [Topic::Token(accessor), Topic::Rules])

@@ -15,7 +15,7 @@ use crate::selection;
 pub fn instances_on(nodes: &[NodeEntries], filter: &FilterText, datacenter: &str) -> Result<Vec<Instance>, Refusal> {
     let compiled = filter.compile(&HEALTH_SERVICE).map_err(|error| Refusal::Filter(error.to_string()))?;
     let mut filter = Run::new(compiled.as_ref());
-    let mut room = Room::ALL;
+    let mut room = Room::all();
     let mut instances = Vec::new();
     for NodeEntries { node, services, checks } in nodes {
         let Some(node) = node else { continue };

@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, OnceLock};
 
 use quorate_base::account::{Account, COUNTED_BYTES_MIN, Charge};
-use quorate_state::{Index, KeyEntry};
+use quorate_state::{Index, KeyEntry, Length, bytes_of};
 
 use super::Answer;
 
@@ -29,6 +29,12 @@ pub struct Indexed {
 /// keeps alive after the state has let go of it.
 pub(super) const ENTRY_BYTES: usize = 96;
 
+impl PartialEq for Indexed {
+    fn eq(&self, other: &Self) -> bool {
+        (self.index, self.is_filtered) == (other.index, other.is_filtered) && self.answer == other.answer
+    }
+}
+
 impl Indexed {
     /// An answer with its index.
     pub fn new(index: Index, answer: Answer) -> Self {
@@ -43,6 +49,10 @@ impl Indexed {
     /// Attaches a number to the answer. Two answers with different numbers count as different.
     pub(crate) fn with_signal(self, signal: u64) -> Self {
         Self { signal, ..self }
+    }
+
+    pub(crate) fn signal(&self) -> u64 {
+        self.signal
     }
 
     /// Roughly how much memory it takes.
@@ -86,7 +96,10 @@ impl Answer {
     }
 
     /// Roughly how many bytes of text and values there are.
-    fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
+        if let Self::Changes(batch) = self {
+            return batch.patches.iter().map(|it| bytes_of(&it.removed) + it.written.answer.bytes()).sum();
+        }
         let mut length = Length(0);
         self.hash_content(&mut length);
         let Length(texts) = length;
@@ -123,6 +136,7 @@ impl Answer {
                 (&coordinate.node, &coordinate.segment, coordinate.modified).hash(hasher);
             }),
             Self::Autopilot(autopilot) => autopilot.hash(hasher),
+            Self::Changes(batch) => batch.cursor.hash(hasher),
             Self::Change(index) => index.hash(hasher),
             Self::Queries(queries) => queries.hash(hasher),
             Self::ServiceRoots(roots) => roots.hash(hasher),
@@ -130,26 +144,6 @@ impl Answer {
             Self::Acl(entries) => entries.hash(hasher),
             Self::Execution(execution) => execution.hash(hasher),
         }
-    }
-}
-
-/// Roughly how many bytes a value contains.
-pub fn bytes_of(value: &impl Hash) -> usize {
-    let mut length = Length(0);
-    value.hash(&mut length);
-    length.0
-}
-
-/// Counts bytes instead of hashing them, which saves listing the fields of each type again.
-struct Length(usize);
-
-impl Hasher for Length {
-    fn write(&mut self, bytes: &[u8]) {
-        self.0 += bytes.len();
-    }
-
-    fn finish(&self) -> u64 {
-        self.0 as u64
     }
 }
 

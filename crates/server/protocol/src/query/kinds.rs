@@ -7,6 +7,7 @@ use quorate_state::{
     AclEntry, Autopilot, Check, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Service, Session,
 };
 
+use super::feed::Batch;
 use super::{Answer, Execution, Instance, NodeEntries, NodeServices, Summary};
 use crate::error::Refusal;
 use crate::service_ca::ServiceRoots;
@@ -45,5 +46,6 @@ accessors! {
     execution: Execution(Option<Arc<Execution>>),
     acl: Acl([AclEntry]),
     service_roots: ServiceRoots(ServiceRoots),
+    batch: Changes(Batch),
     json: Json(Arc<str>),
 }

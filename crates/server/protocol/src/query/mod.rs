@@ -11,6 +11,7 @@
 mod acl;
 mod dump;
 mod evaluate;
+pub mod feed;
 mod indexed;
 mod kinds;
 mod room;
@@ -37,7 +38,8 @@ pub use dump::instances_on;
 pub(crate) use evaluate::instances_where;
 pub use evaluate::{Evaluator, is_health_long};
 pub(crate) use indexed::is_long;
-pub use indexed::{Indexed, LONG_BYTES, bytes_of};
+pub use indexed::{Indexed, LONG_BYTES};
+pub use quorate_state::bytes_of;
 pub use room::TooCostly;
 pub use select::{FilterText, NODE_META_MAX, NodeMeta, TAGS_MAX, Tags};
 pub use summary::{Overview, ServiceSummary, Summary, SummaryQuery, Tally, Usage};
@@ -168,6 +170,9 @@ pub enum Query {
     /// Config entries, intentions, or something that follows from them. Answered by [`Answer::Json`].
     #[from(ConfigQuery)]
     Config(Box<ConfigQuery>),
+    /// What has changed in some lists. Answered by [`Answer::Changes`]. A wait ends with the first change after the
+    /// cursor, whatever index it names.
+    Changes(Box<feed::Subscription>),
 }
 
 /// Asks for the instances of a service with their checks.
@@ -251,6 +256,8 @@ pub enum Answer {
     ServiceRoots(ServiceRoots),
     /// The answer to a [`ConfigQuery`].
     Json(Arc<str>),
+    /// A batch of the change feed.
+    Changes(Box<feed::Batch>),
 }
 
 /// What a prepared query found.
@@ -358,6 +365,14 @@ impl Query {
             Self::Autopilot => vec![Topic::Autopilot],
             Self::AllPrepared | Self::Prepared(_) => vec![Topic::Queries],
             Self::Acl(query) => query.topics(),
+            Self::Changes(subscription) => {
+                // An empty prefix has the index of all keys, but its rows depend only on its own.
+                let of_rows = |list: &Self| match list {
+                    Self::Keys(prefix) => vec![Topic::KeysUnder(prefix.clone())],
+                    list => list.topics(state),
+                };
+                subscription.lists().iter().flat_map(of_rows).collect()
+            }
             Self::NodesAt(_) => vec![Topic::Nodes],
             Self::InstancesAt(_) => vec![Topic::Instances, Topic::Nodes],
         }
@@ -373,6 +388,8 @@ impl Query {
     pub fn is_cached(&self) -> bool {
         match self {
             Self::Summary(query) => query.is_of_everything(),
+            // Many agents start with a snapshot of the same service.
+            Self::Changes(it) => it.cursor.is_none() && !it.lists().iter().any(|list| matches!(list, Self::Keys(_))),
             Self::Keys(_)
             | Self::KeyNames { .. }
             | Self::Nodes { .. }
@@ -441,6 +458,7 @@ impl Answer {
             Self::Coordinates(coordinates) => coordinates.len(),
             Self::Autopilot(autopilot) => usize::from(autopilot.is_some()),
             Self::Change(_) => 0,
+            Self::Changes(batch) => batch.patches.iter().map(feed::Patch::entries).sum(),
             Self::Queries(queries) => queries.len(),
             Self::ServiceRoots(found) => found.roots.len(),
             Self::Json(text) => text.len().div_ceil(indexed::ENTRY_BYTES),

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use quorate_filter::OverBudget;
-use quorate_state::{Check, Node, Service};
+use quorate_state::{Check, Node, Service, bytes_of};
 
-use super::indexed::bytes_of;
+use super::Answer;
 
 /// The maximum number of bytes in a list of instances. Each repeats its node and that node's checks, so the list can be
 /// far larger than the state.
@@ -28,7 +28,18 @@ pub enum TooCostly {
 pub(super) struct Room(usize);
 
 impl Room {
-    pub(super) const ALL: Self = Self(INSTANCES_BYTES_MAX);
+    pub(super) fn all() -> Self {
+        Self(INSTANCES_BYTES_MAX)
+    }
+
+    /// Counts all instances of an answer.
+    pub(super) fn count_answer(&mut self, answer: &Answer) -> Result<(), TooCostly> {
+        match answer {
+            Answer::Health(rows) => rows.iter().try_for_each(|it| self.count(&it.node, &it.service, &it.checks)),
+            Answer::Instances(rows) => rows.iter().try_for_each(|(node, service)| self.count(node, service, &[])),
+            _ => Ok(()),
+        }
+    }
 
     /// Counts an instance towards the size of the answer.
     pub(super) fn count(&mut self, node: &Node, service: &Service, checks: &[Arc<Check>]) -> Result<(), TooCostly> {

@@ -65,7 +65,7 @@ impl<'a> Summarizer<'a> {
     fn nodes(&mut self, nodes: impl Iterator<Item = &'a Arc<Node>>) -> Result<Vec<NodeEntries>, TooCostly> {
         let Self { state, acl_filter, .. } = *self;
         let mut found = Vec::new();
-        let mut room = Room::ALL;
+        let mut room = Room::all();
         for node in nodes.filter(|node| acl_filter.node(&node.name)) {
             let services: Vec<_> =
                 state.services_on(&node.name).filter(|it| acl_filter.service(&it.name)).cloned().collect();

@@ -239,6 +239,13 @@ pub struct Wait {
     pub at_most: Duration,
 }
 
+impl Wait {
+    /// A wait for the next batch of the change feed, whose cursor says what the caller has seen.
+    pub fn for_batch(at_most: Duration) -> Self {
+        Self { seen: 1, at_most }
+    }
+}
+
 /// A query for user events. Each agent keeps its own list, so the index implies no ordering.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AskEvents {

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use crate::apply::Outcome;
-use crate::effects::Effects;
+use crate::effects::{Aspect, Effects};
 use crate::tables::fold;
-use crate::topic::NodeChange;
 use crate::{Check, CheckStatus, Stamp, State, Topic};
 
 impl State {
@@ -66,14 +65,13 @@ impl State {
         if !check.service_name.is_empty() {
             effects.touch(Topic::health(&check.service_name));
         }
-        if check.service_id.is_empty() {
-            effects.touch_services_on(&check.node, NodeChange::Checks);
+        if check.service_id.is_empty()
+            && let Some(node) = self.node(&check.node)
+        {
+            effects.touch_services_on(node, Aspect::Checks);
         } else if let Some(service) = self.service_on(&check.node, &check.service_id) {
             // The service may have been renamed since the check was registered.
-            effects.touch(Topic::health(&service.name));
-            if let Some(name) = self.catalog.mesh_name(service) {
-                effects.touch(Topic::MeshHealth(name.clone()));
-            }
+            self.touch_instance(service, Aspect::Checks, effects);
         }
     }
 }

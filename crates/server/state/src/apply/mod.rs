@@ -45,7 +45,7 @@ impl State {
     /// position in the log. It grows from call to call and is at least 2: the first entry of a log is always the
     /// cluster's own, so index 1 can stand for something that never existed.
     pub fn apply(&mut self, log_index: u64, command: Command, changes: &mut Changes) -> Response {
-        self.header.clock_ms = self.header.clock_ms.max(command.now_ms);
+        self.advance_clock(command.now_ms);
         let index = log_index.saturating_add(self.header.offset);
         let mut effects = Effects::new(index);
         let response = self.carry_out(command.operation, &mut effects);
@@ -124,10 +124,10 @@ impl State {
             Topic::Key(key) => self.keys.get(key).is_some(),
             Topic::Node(name) | Topic::NodeChecks(name) | Topic::NodeSessions(name) => self.node(name).is_some(),
             Topic::Service(name) | Topic::Health(name) => {
-                self.catalog.nodes_of_service(Reach::Direct, name).next().is_some()
+                self.catalog.instance_keys(Reach::Direct, name).next().is_some()
             }
             Topic::MeshService(name) | Topic::MeshHealth(name) => {
-                self.catalog.nodes_of_service(Reach::Mesh, name).next().is_some()
+                self.catalog.instance_keys(Reach::Mesh, name).next().is_some()
             }
             Topic::ConfigEntry(id) => self.config.get(&id.0, &id.1).is_some(),
             Topic::ServiceCa | Topic::ServiceRoots => self.service_ca.is_some(),

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use crate::apply::{FORMAT_OF_BOUNDS, Outcome};
-use crate::effects::Effects;
+use crate::effects::{Aspect, Effects};
 use crate::quote;
 use crate::tables::fold;
-use crate::topic::NodeChange;
 use crate::{CheckStatus, MEMBERSHIP_CHECK, Node, Service, Stamp, State, Topic};
 
 /// How many bytes a node's own data may take. Answers repeat it for each instance on the node, so without a limit a few
@@ -49,8 +48,9 @@ impl State {
             node.stamp.created = old.stamp.created;
         }
         touch_node(&node.name, effects);
-        if self.node(&node.name).is_none() {
-            touch_all_asked_about(&node.name, effects);
+        match self.node(&node.name) {
+            Some(old) => effects.touch_services_on(old, Aspect::Registration),
+            None => touch_all_asked_about(&node.name, effects),
         }
         self.catalog.put_node(Arc::new(node));
         Ok(())
@@ -85,7 +85,6 @@ impl State {
         }
         self.remove_coordinates(name, effects);
         self.catalog.remove_node(name);
-        self.marks.forget_node(&fold(name));
         self.end_sessions_on(name, effects);
     }
 }
@@ -106,11 +105,10 @@ fn validate_size(node: &Node) -> Outcome {
     Ok(())
 }
 
-/// Records that a node appears, changes or goes. Answers about the services on it show that too.
+/// Records that a node appears, changes or goes.
 fn touch_node(name: &str, effects: &mut Effects) {
     effects.touch(Topic::Nodes);
     effects.touch(Topic::node(name));
-    effects.touch_services_on(name, NodeChange::Itself);
 }
 
 /// Records that a node appears or goes. That decides, for all its topics alike, whether their marks are kept or may be

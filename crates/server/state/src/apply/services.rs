@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::apply::{FORMAT_OF_BOUNDS, Outcome};
-use crate::effects::Effects;
+use crate::effects::{Aspect, Effects};
 use crate::tables::fold;
 use crate::{Service, Stamp, State, Topic, Weights};
 
@@ -72,15 +72,10 @@ impl State {
     }
 
     /// Records that a service appears, changes or goes. It must be in the catalog.
-    fn touch_service(&self, service: &Service, effects: &mut Effects) {
+    fn touch_service(&self, service: &Arc<Service>, effects: &mut Effects) {
         effects.touch(Topic::Instances);
         effects.touch(Topic::node(&service.node));
-        effects.touch(Topic::service(&service.name));
-        effects.touch(Topic::health(&service.name));
-        if let Some(name) = self.catalog.mesh_name(service) {
-            effects.touch(Topic::MeshService(name.clone()));
-            effects.touch(Topic::MeshHealth(name.clone()));
-        }
+        self.touch_instance(service, Aspect::Registration, effects);
     }
 }
 

@@ -71,6 +71,11 @@ impl State {
         self.catalog.services.len()
     }
 
+    /// How many checks there are.
+    pub fn check_count(&self) -> usize {
+        self.catalog.checks.len()
+    }
+
     /// All nodes, by name.
     pub fn nodes(&self) -> impl Iterator<Item = &Arc<Node>> + use<'_> {
         self.catalog.nodes.values()

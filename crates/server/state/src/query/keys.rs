@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use memchr::memmem;
 
-use crate::{Index, Key, KeyEntry, State};
+use crate::{Key, KeyEntry, State};
 
 impl State {
     /// The entry of a key.

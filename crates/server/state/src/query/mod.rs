@@ -2,6 +2,7 @@
 
 mod acl;
 mod catalog;
+mod changed;
 mod cluster;
 mod config;
 mod cost;
@@ -10,3 +11,5 @@ mod keys;
 mod prepared;
 mod sessions;
 mod topics;
+
+pub use changed::{ChangedInstance, OnNode, instance_order};

@@ -1,6 +1,6 @@
 //! When the answer to a query last changed.
 
-use crate::{Index, Reach, State, Topic};
+use crate::{Index, State, Topic};
 
 impl State {
     /// The index of the last change to a topic, as far as it is remembered. It is never less than 1, and never less
@@ -19,12 +19,7 @@ impl State {
             Topic::Token(accessor) => or_marked(self.token(*accessor).map(|token| token.stamp.modified)),
             Topic::NodeCoordinate(name) => or_marked(self.coordinates.of(name).map(|it| it.modified).max()),
             Topic::Autopilot => self.autopilot.as_ref().map_or(0, |autopilot| autopilot.stamp.modified),
-            Topic::Service(name) => self.marked(topic).max(self.last_change_of_nodes(Reach::Direct, name)),
-            Topic::Health(name) => self.marked(topic).max(self.last_change_of_node_health(Reach::Direct, name)),
-            Topic::MeshService(name) => self.marked_in_mesh(topic).max(self.last_change_of_nodes(Reach::Mesh, name)),
-            Topic::MeshHealth(name) => {
-                self.marked_in_mesh(topic).max(self.last_change_of_node_health(Reach::Mesh, name))
-            }
+            Topic::MeshService(_) | Topic::MeshHealth(_) => self.marked_in_mesh(topic),
             Topic::ConfigEntry(id) => or_marked(self.config.get(&id.0, &id.1).map(|entry| entry.stamp.modified)),
             Topic::ServiceCa => self.service_ca.as_ref().map_or(0, |ca| ca.modify_index),
             Topic::ServiceRoots => self.service_ca.as_ref().map_or(0, |ca| ca.roots_index),
@@ -50,17 +45,5 @@ impl State {
             true => self.marked(topic).max(self.marked(&Topic::BeforeMesh)),
             false => self.last_change_of_catalog(),
         }
-    }
-
-    /// The last change to the nodes that run a service's instances.
-    fn last_change_of_nodes(&self, reach: Reach, service: &str) -> Index {
-        let nodes = self.catalog.nodes_of_service(reach, service).filter_map(|node| self.node(node));
-        nodes.map(|node| node.stamp.modified).max().unwrap_or(0)
-    }
-
-    /// The last change to those nodes or to their own checks.
-    fn last_change_of_node_health(&self, reach: Reach, service: &str) -> Index {
-        let checks = self.catalog.nodes_of_service(reach, service).map(|node| self.marks.own_checks(node));
-        checks.fold(self.last_change_of_nodes(reach, service), Index::max)
     }
 }

@@ -53,12 +53,6 @@ impl Catalog {
             .filter_map(|(key, ())| self.nodes.get(key.name(1)))
     }
 
-    /// The folded names of the nodes that run instances of a service, each once.
-    pub(crate) fn nodes_of_service(&self, reach: Reach, name: &str) -> impl Iterator<Item = &str> + use<'_> {
-        let mut last = None;
-        self.instance_keys(reach, name).map(|key| key.name(1)).filter(move |node| last.replace(*node) != Some(*node))
-    }
-
     /// The folded name of the service that a stored instance accepts connections of the mesh for.
     pub(crate) fn mesh_name(&self, service: &Service) -> Option<&Name> {
         if service.proxy.is_none() && service.connect.is_none() {

@@ -76,16 +76,27 @@ impl Keys {
         })
     }
 
+    /// The keys with this prefix that were written after an index, or have a tombstone from after it.
+    pub(crate) fn changed_after<'a>(&'a self, prefix: &'a Key, index: Index) -> impl Iterator<Item = &'a Key> {
+        let is_under = move |(key, _): &(&Key, Index)| key.as_bytes().starts_with(prefix.as_bytes());
+        let candidates = self.spans.changed_after(prefix, index).flat_map(move |part| {
+            self.entries_in(&part).take_while(is_under).chain(self.tombstones_in(&part).take_while(is_under))
+        });
+        candidates.filter(move |(_, changed)| *changed > index).map(|(key, _)| key)
+    }
+
     /// The existing keys of a part, each with its last change.
-    fn entries_in<'a>(&'a self, part: &'a Part) -> impl Iterator<Item = (&'a Key, Index)> {
+    fn entries_in(&self, part: &Part) -> impl Iterator<Item = (&Key, Index)> + use<'_> {
+        let until = part.until.clone();
         let entries = self.entries.starting_at(&part.from).map(|(key, entry)| (key, entry.stamp.modified));
-        entries.take_while(|(key, _)| part.until.as_ref().is_none_or(|until| *key < until))
+        entries.take_while(move |(key, _)| until.as_ref().is_none_or(|until| *key < until))
     }
 
     /// The keys of a part that have a tombstone, each with the index of its deletion.
-    fn tombstones_in<'a>(&'a self, part: &'a Part) -> impl Iterator<Item = (&'a Key, Index)> {
+    fn tombstones_in(&self, part: &Part) -> impl Iterator<Item = (&Key, Index)> + use<'_> {
+        let until = part.until.clone();
         let tombstones = self.tombstones.starting_at(&part.from).map(|(key, index)| (key, *index));
-        tombstones.take_while(|(key, _)| part.until.as_ref().is_none_or(|until| *key < until))
+        tombstones.take_while(move |(key, _)| until.as_ref().is_none_or(|until| *key < until))
     }
 
     /// Records that a key was written or deleted. `is_new` means that it had neither an entry nor a tombstone.
@@ -287,6 +298,17 @@ mod tests {
             for prefix in ["", "0", "3/", "3/1", "3/17/", "6/60/3999", "7", "5/5/5"] {
                 let found = keys.last_change_under(&Key::from(prefix));
                 prop_assert_eq!(found.max(reaped), looked_up(&keys, prefix).max(reaped), "{}", prefix);
+                let prefix = Key::from(prefix);
+                for since in [0, index / 2, index - 3] {
+                    let mut found = Vec::from_iter(keys.changed_after(&prefix, since));
+                    let written = keys.entries().filter(|(_, entry)| entry.stamp.modified > since).map(|(key, _)| key);
+                    let deleted = keys.tombstones().filter(|(_, deleted)| **deleted > since).map(|(key, _)| key);
+                    let mut expected = Vec::from_iter(written.chain(deleted));
+                    expected.retain(|key| key.as_bytes().starts_with(prefix.as_bytes()));
+                    found.sort();
+                    expected.sort();
+                    prop_assert_eq!(found, expected);
+                }
             }
         }
     }

@@ -73,6 +73,16 @@ impl Spans {
         }
     }
 
+    /// The parts of a prefix that may have changed after an index. The last one may extend past the prefix.
+    pub(super) fn changed_after<'a>(&'a self, prefix: &'a Key, index: Index) -> impl Iterator<Item = Part> + use<'a> {
+        let later = self.0.starting_at(prefix).filter(move |(start, _)| *start != prefix);
+        let under = later.take_while(|(start, _)| start.as_bytes().starts_with(prefix.as_bytes()));
+        let changed = under.filter(move |(_, span)| span.newest > index).map(|(start, _)| start);
+        std::iter::once(prefix)
+            .chain(changed)
+            .map(|from| Part { from: from.clone(), until: self.0.after(from).cloned() })
+    }
+
     /// The newest change in the spans that a prefix covers completely, and the parts of other spans that it covers.
     pub(super) fn under(&self, prefix: &Key) -> (Index, Vec<Part>) {
         let is_under = |key: &Key| key.as_bytes().starts_with(prefix.as_bytes());

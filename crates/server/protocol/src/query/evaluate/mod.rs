@@ -1,12 +1,17 @@
 //! Answers a query on a given state.
 
+mod changes;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
 use quorate_filter::{self as schema, Filter, FilterError, OverBudget, Schema};
-use quorate_state::{Check, CheckStatus, Node, NodeCoordinate, PreparedQuery, Reach, Service, Session, State};
+use quorate_state::{
+    Check, CheckStatus, Key, Node, NodeCoordinate, OnNode, PreparedQuery, Reach, Service, Session, State,
+};
 
+use self::changes::Changed;
 use super::room::{Room, TooCostly};
 use super::select::{NodeMeta, Run, Tags};
 use super::summarize::Summarizer;
@@ -31,11 +36,20 @@ pub struct Evaluator {
     /// The query.
     pub query: Query,
     filter: Option<Filter>,
+    /// Those of a subscription's lists.
+    lists: Vec<Evaluator>,
+}
+
+/// Which rows of a list to look at.
+#[derive(Clone, Copy)]
+enum Rows<'a> {
+    All,
+    Only(&'a Changed<'a>),
 }
 
 impl Query {
     /// The query's filter and the fields it can use, if the query can have a filter.
-    fn filter(&self) -> Option<(&super::FilterText, &'static Schema)> {
+    pub(super) fn filter(&self) -> Option<(&super::FilterText, &'static Schema)> {
         match self {
             Self::Nodes { filter, .. } => Some((filter, &schema::CATALOG_NODES)),
             Self::Services { filter, .. } | Self::Instances { filter, .. } | Self::MeshInstances { filter, .. } => {
@@ -64,13 +78,19 @@ impl Query {
             | Self::Prepared(_)
             | Self::ServiceRoots
             | Self::Config(_)
+            | Self::Changes(_)
             | Self::Acl(_) => None,
         }
     }
 
     /// Whether the filter may contain patterns, which take a long time to compile.
     pub fn has_patterns(&self) -> bool {
-        self.filter().is_some_and(|(text, _)| text.may_have_patterns())
+        self.filter().is_some_and(|(text, _)| text.may_have_patterns()) || self.lists().iter().any(Self::has_patterns)
+    }
+
+    /// The lists of a subscription. Other queries have none.
+    pub fn lists(&self) -> &[Self] {
+        if let Self::Changes(subscription) = self { subscription.lists() } else { &[] }
     }
 
     /// Whether the answer has to look at more than `limit` entries of the state. Stops counting there.
@@ -82,6 +102,7 @@ impl Query {
             | Self::NodeChange(_)
             | Self::Prepared(_)
             | Self::ServiceRoots => false,
+            Self::Changes(it) => it.lists().iter().any(|list| list.has_more_than(limit / it.lists().len(), state)),
             Self::Config(query) => query.is_long(),
             Self::Acl(query) => query.has_more_than(limit, state),
             Self::AllPrepared => state.queries().nth(limit).is_some(),
@@ -144,7 +165,7 @@ pub(crate) fn instances_where(
     service: &str,
     is_wanted: impl Fn(&Instance) -> bool,
 ) -> Result<Vec<Instance>, TooCostly> {
-    let mut room = Room::ALL;
+    let mut room = Room::all();
     let all = state.instances_of(reach, service).map(|(node, service)| Instance {
         node: node.clone(),
         service: service.clone(),
@@ -165,30 +186,49 @@ impl Evaluator {
             Some((filter, fields)) => filter.compile(fields)?,
             None => None,
         };
-        Ok(Self { query, filter })
+        let lists = query.lists().iter().cloned().map(Self::new).collect::<Result<_, _>>()?;
+        Ok(Self { query, filter, lists })
     }
 
     /// How many bytes the compiled filter takes.
     pub fn weight_bytes(&self) -> usize {
-        self.filter.as_ref().map_or(0, Filter::weight_bytes)
+        self.filter.as_ref().map_or(0, Filter::weight_bytes) + self.lists.iter().map(Self::weight_bytes).sum::<usize>()
     }
 
     /// Estimates whether finding the answer takes a long time.
-    pub fn is_long(&self, state: &State) -> bool {
+    pub fn is_long(&self, state: &State, site: Site<'_>, permissions: &Permissions) -> bool {
+        if let Query::Changes(subscription) = &self.query {
+            return self.is_batch_long(subscription, state, site, permissions);
+        }
         let limit = if self.weight_bytes() > 0 { LONG_FILTERED_ENTRIES } else { LONG_ENTRIES };
-        let is_slow = self.query.filter().is_some_and(|(text, _)| Filter::may_be_slow(text.as_bytes()));
-        is_slow || self.query.has_more_than(limit, state)
+        self.has_slow_filter() || self.query.has_more_than(limit, state)
+    }
+
+    fn has_slow_filter(&self) -> bool {
+        self.query.filter().is_some_and(|(text, _)| Filter::may_be_slow(text.as_bytes()))
     }
 
     /// The answer on this state, as far as the caller may see it.
     pub fn evaluate(&self, state: &State, site: Site<'_>, permissions: &Permissions) -> Result<Indexed, TooCostly> {
+        self.evaluate_rows(Rows::All, state, site, permissions, &mut Room::all())
+    }
+
+    fn evaluate_rows(
+        &self,
+        rows: Rows<'_>,
+        state: &State,
+        site: Site<'_>,
+        permissions: &Permissions,
+        room: &mut Room,
+    ) -> Result<Indexed, TooCostly> {
         let acl_filter = AclFilter::new(permissions);
         let mut evaluation = Evaluation {
             state,
             datacenter: site.datacenter,
             acl_filter: &acl_filter,
             filter: Run::new(self.filter.as_ref()),
-            room: Room::ALL,
+            rows,
+            room,
             selected: DefaultHasher::new(),
         };
         let answer = self.answer(&mut evaluation, site)?;
@@ -201,10 +241,7 @@ impl Evaluator {
         let Evaluation { state, datacenter, acl_filter, .. } = *evaluation;
         Ok(match &self.query {
             Query::Key(key) => Answer::Key(state.key(key.as_bytes()).filter(|_| acl_filter.key(key)).cloned()),
-            Query::Keys(prefix) => {
-                let keys = state.keys_under(prefix.as_bytes()).filter(|(key, _)| acl_filter.key(key));
-                Answer::Keys(keys.map(|(key, entry)| (key.clone(), entry.clone())).collect())
-            }
+            Query::Keys(prefix) => evaluation.keys(prefix),
             Query::KeyNames { prefix, separator } => evaluation.key_names(prefix.as_bytes(), separator),
             Query::Nodes { meta, .. } => evaluation.nodes(meta)?,
             Query::Services { meta, filter } if meta.is_empty() && filter.is_empty() => {
@@ -267,6 +304,7 @@ impl Evaluator {
                 acl_filter.note(evaluated.is_filtered);
                 Answer::Json(evaluated.json.into())
             }
+            Query::Changes(subscription) => self.batch(subscription, state, site, acl_filter.permissions())?,
             Query::Acl(query) => Answer::Acl(query.answer(state, acl_filter)),
         })
     }
@@ -280,12 +318,30 @@ struct Evaluation<'a> {
     datacenter: &'a str,
     acl_filter: &'a AclFilter<'a>,
     filter: Run<'a>,
-    room: Room,
+    rows: Rows<'a>,
+    room: &'a mut Room,
     /// The versions of the instances that a list of services was selected from, and of their nodes.
     selected: DefaultHasher,
 }
 
 impl<'a> Evaluation<'a> {
+    fn keys(&self, prefix: &Key) -> Answer {
+        let shown = |(key, entry): (&Key, &Arc<_>)| self.acl_filter.key(key).then(|| (key.clone(), Arc::clone(entry)));
+        Answer::Keys(match self.rows {
+            Rows::All => self.state.keys_under(prefix.as_bytes()).filter_map(shown).collect(),
+            Rows::Only(changed) => {
+                changed.keys.iter().filter_map(|key| shown((key, self.state.key(key.as_bytes())?))).collect()
+            }
+        })
+    }
+
+    fn instances_of(&self, reach: Reach, service: &str) -> Box<dyn Iterator<Item = OnNode<'a>> + 'a> {
+        match self.rows {
+            Rows::All => Box::new(self.state.instances_of(reach, service)),
+            Rows::Only(changed) => Box::new(changed.instances.iter().filter_map(|instance| instance.now)),
+        }
+    }
+
     fn key_names(&self, prefix: &[u8], separator: &[u8]) -> Answer {
         Answer::Names(match self.acl_filter.permissions().allows_all_under(Resource::Key, Access::Read, prefix) {
             true => self.state.key_names(prefix, separator),
@@ -349,7 +405,7 @@ impl<'a> Evaluation<'a> {
 
     fn instances(&mut self, reach: Reach, service: &str, tags: &Tags, meta: &NodeMeta) -> Result<Answer, TooCostly> {
         let mut instances = Vec::new();
-        for (node, service) in self.state.instances_of(reach, service) {
+        for (node, service) in self.instances_of(reach, service) {
             if tags.matches(&service.tags)
                 && meta.matches(&node.meta)
                 && self.acl_filter.instance(node, service)
@@ -383,7 +439,7 @@ impl<'a> Evaluation<'a> {
 
     fn health(&mut self, reach: Reach, query: &HealthQuery) -> Result<Answer, TooCostly> {
         let mut instances = Vec::new();
-        for (node, service) in self.state.instances_of(reach, &query.service).filter(|_| !query.is_imported) {
+        for (node, service) in self.instances_of(reach, &query.service).filter(|_| !query.is_imported) {
             let Some(checks) = wanted_checks(query, self.state, node, service) else { continue };
             if self.acl_filter.instance(node, service)
                 && self.filter.passes(&selection::health(node, service, &checks, self.datacenter))?

@@ -1,0 +1,198 @@
+//! Evaluates a list on the rows that have changed: for a subscriber, or to update an earlier answer.
+
+use std::collections::BTreeSet;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
+
+use quorate_state::{ChangedInstance, Index, Key, OnNode, Reach, State};
+
+use super::{Evaluator, LONG_ENTRIES, Rows, wanted_checks};
+use crate::config::Site;
+use crate::permissions::{AclFilter, Permissions};
+use crate::query::feed::{Batch, Cursor, Patch, RowId, Source, Subscription};
+use crate::query::room::{Room, TooCostly};
+use crate::query::{Answer, Indexed, Query};
+
+/// More changes than this are evaluated on another thread. These take about a millisecond.
+const LONG_CHANGES: usize = 128;
+
+/// The rows of a list that have changed, in order.
+#[derive(Default)]
+pub(super) struct Changed<'a> {
+    pub(super) keys: Vec<&'a Key>,
+    pub(super) instances: Vec<ChangedInstance<'a>>,
+}
+
+impl Evaluator {
+    /// The answer on this state. `before` is an answer for the same permissions on an earlier state of this server.
+    pub fn update(
+        &self,
+        before: &Indexed,
+        state: &State,
+        site: Site<'_>,
+        permissions: &Permissions,
+    ) -> Result<Indexed, TooCostly> {
+        if let Some(changed) = self.changed(state, before.index, usize::MAX) {
+            let patch = self.patch(&changed, state, site, permissions, &mut Room::all())?;
+            if let Ok(answer) = patch.apply(before) {
+                Room::all().count_answer(&answer.answer)?;
+                return Ok(answer.with_signal(patch.written.signal()));
+            }
+        }
+        self.evaluate(state, site, permissions)
+    }
+
+    /// Estimates whether an [update](Self::update) takes a long time.
+    pub fn is_update_long(&self, before: &Indexed, state: &State, site: Site<'_>, permissions: &Permissions) -> bool {
+        match self.short_patch_rows(state, before.index, permissions) {
+            Some(_) => before.answer.entries() > LONG_ENTRIES,
+            None => self.is_long(state, site, permissions),
+        }
+    }
+
+    pub(super) fn batch(
+        &self,
+        subscription: &Subscription,
+        state: &State,
+        site: Site<'_>,
+        permissions: &Permissions,
+    ) -> Result<Answer, TooCostly> {
+        let scope = scope(subscription, site, permissions);
+        let cursor = subscription.cursor.filter(|cursor| cursor.is_valid_on(state, scope));
+        let changed: Option<Vec<_>> =
+            self.lists.iter().map(|list| list.changed(state, cursor?.index, usize::MAX)).collect();
+        let mut room = Room::all();
+        let mut patches = Vec::with_capacity(self.lists.len());
+        for (position, list) in self.lists.iter().enumerate() {
+            patches.push(match &changed {
+                Some(changed) => list.patch(&changed[position], state, site, permissions, &mut room)?,
+                None => Patch::whole(list.evaluate_rows(Rows::All, state, site, permissions, &mut room)?.into()),
+            });
+        }
+        let batch = Batch { cursor: Cursor::new(state, scope), is_snapshot: changed.is_none(), patches };
+        Ok(Answer::Changes(Box::new(batch)))
+    }
+
+    pub(super) fn is_batch_long(
+        &self,
+        subscription: &Subscription,
+        state: &State,
+        site: Site<'_>,
+        permissions: &Permissions,
+    ) -> bool {
+        let cursor = subscription.cursor.filter(|it| it.is_valid_on(state, scope(subscription, site, permissions)));
+        let left = self.lists.iter().try_fold(LONG_CHANGES, |left, list| {
+            left.checked_sub(1 + list.short_patch_rows(state, cursor?.index, permissions)?)
+        });
+        left.is_none() && !matches!(&self.lists[..], [only] if !only.is_long(state, site, permissions))
+    }
+
+    /// How many rows a patch has to look at; `None` if there can be no patch, or it may take a long time.
+    fn short_patch_rows(&self, state: &State, since: Index, permissions: &Permissions) -> Option<usize> {
+        let changed = self.changed(state, since, LONG_CHANGES)?;
+        let is_slow = self.has_slow_filter() || changed.had_hidden(permissions);
+        (!is_slow).then_some(changed.keys.len() + changed.instances.len())
+    }
+
+    /// `None` if this is no list, if the changes are no longer known, or if there are more than `changes_max`.
+    fn changed<'a>(&'a self, state: &'a State, since: Index, changes_max: usize) -> Option<Changed<'a>> {
+        let mut changed = Changed::default();
+        match self.query.source()? {
+            Source::Keys(prefix) => {
+                changed.keys.extend(state.keys_changed_after(prefix, since)?.take(changes_max.saturating_add(1)));
+                changed.keys.sort_unstable();
+            }
+            // The journal also has the changes of checks, which a list without health doesn't show.
+            Source::Instances { .. } if self.query.index(state) <= since => {}
+            Source::Instances { reach, service, tags, meta } => {
+                changed.instances = state.instances_changed_after(reach, service, since, changes_max)?;
+                for instance in &mut changed.instances {
+                    instance
+                        .before
+                        .take_if(|(node, service)| !tags.matches(&service.tags) || !meta.matches(&node.meta));
+                }
+            }
+        }
+        (changed.keys.len() <= changes_max).then_some(changed)
+    }
+
+    fn patch(
+        &self,
+        changed: &Changed<'_>,
+        state: &State,
+        site: Site<'_>,
+        permissions: &Permissions,
+        room: &mut Room,
+    ) -> Result<Patch, TooCostly> {
+        let written = Arc::new(self.evaluate_rows(Rows::Only(changed), state, site, permissions, room)?);
+        // Proxies have names of their own, but say where their destination runs.
+        if let Some(Source::Instances { reach: Reach::Mesh, service, .. }) = self.query.source()
+            && !permissions.sees_service(service)
+        {
+            return Ok(Patch::whole(written));
+        }
+        let is_filtered = match written.is_filtered {
+            true => Some(true),
+            false => changed.had_hidden(permissions).then(|| self.hides_any(state, permissions)),
+        };
+        Ok(Patch { removed: changed.removed(&written.answer, state, permissions), written, is_filtered })
+    }
+
+    /// Whether ACLs hide a row of the whole list. Stops at the first.
+    fn hides_any(&self, state: &State, permissions: &Permissions) -> bool {
+        let acl_filter = AclFilter::new(permissions);
+        self.query.source().is_some_and(|source| match source {
+            Source::Keys(prefix) => state.keys_under(prefix.as_bytes()).any(|(key, _)| !acl_filter.key(key)),
+            Source::Instances { reach, service, tags, meta } => {
+                let all = state.instances_of(reach, service);
+                all.filter(|(node, service)| !acl_filter.instance(node, service)).any(|(node, service)| {
+                    match &self.query {
+                        Query::Health(it) | Query::MeshHealth(it) => wanted_checks(it, state, node, service).is_some(),
+                        _ => tags.matches(&service.tags) && meta.matches(&node.meta),
+                    }
+                })
+            }
+        })
+    }
+}
+
+impl<'a> Changed<'a> {
+    fn before(&self) -> impl Iterator<Item = OnNode<'a>> {
+        self.instances.iter().filter_map(|instance| instance.before)
+    }
+
+    /// Whether the caller may have learnt from one of these rows that the list has hidden ones.
+    fn had_hidden(&self, permissions: &Permissions) -> bool {
+        let acl_filter = AclFilter::new(permissions);
+        let shows_all = || {
+            self.keys.iter().all(|key| acl_filter.key(key))
+                && self.before().all(|(node, service)| acl_filter.instance(node, service))
+        };
+        permissions.learns_of_hidden() && !shows_all()
+    }
+
+    /// The rows that the caller may have, and that nothing in `written` replaces.
+    fn removed(&self, written: &Answer, state: &State, permissions: &Permissions) -> Vec<RowId> {
+        let acl_filter = AclFilter::new(permissions);
+        let replaced: BTreeSet<_> = match written {
+            Answer::Health(rows) => rows.iter().map(|it| (&it.node.name, &it.service.id)).collect(),
+            Answer::Instances(rows) => rows.iter().map(|(node, service)| (&node.name, &service.id)).collect(),
+            _ => BTreeSet::new(),
+        };
+        let keys = self.keys.iter().filter(|key| acl_filter.key(key) && state.key(key.as_bytes()).is_none());
+        let instances = self
+            .before()
+            .filter(|(node, service)| {
+                acl_filter.instance(node, service) && !replaced.contains(&(&node.name, &service.id))
+            })
+            .map(|(node, service)| RowId::Instance { node: node.name.clone(), id: service.id.clone() });
+        keys.map(|key| RowId::Key(Key::clone(key))).chain(instances).collect()
+    }
+}
+
+/// A digest of everything but the state that determines a subscriber's rows. If two builds compute it differently, a
+/// subscriber that moves between them gets a snapshot.
+fn scope(subscription: &Subscription, site: Site<'_>, permissions: &Permissions) -> u64 {
+    let scope = (site.datacenter, subscription.lists(), permissions.rules_digest(), permissions.learns_of_hidden());
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(scope)
+}
