@@ -90,7 +90,7 @@ type Key = (usize, Form, bool);
 
 struct Entry {
     slot: Slot,
-    _answer: Weak<Indexed>,
+    answer: Weak<Indexed>,
 }
 
 /// What an entry counts for on top of its bytes.
@@ -118,8 +118,15 @@ impl RenderedAnswers {
             return entry.slot.clone();
         }
         let slot = Slot::default();
-        answers.insert(key, Entry { slot: slot.clone(), _answer: Arc::downgrade(answer) }, ENTRY_BYTES);
+        answers.insert(key, Entry { slot: slot.clone(), answer: Arc::downgrade(answer) }, ENTRY_BYTES);
         slot
+    }
+
+    /// Drops what was rendered from answers that the node no longer has.
+    pub(crate) fn sweep(&self) {
+        let mut answers = self.lock();
+        answers.retain(|_, entry| entry.answer.strong_count() > 0);
+        self.bytes.set(answers.bytes() as f64);
     }
 
     /// Counts an answer for its real size, now that it is encoded.
@@ -178,6 +185,17 @@ mod tests {
             assert!(table.lock().bytes() <= BYTES_MAX + 2_000);
         }
         assert!(!table.slot(&alive[0], Form::Names, false).initialized());
+    }
+
+    #[test]
+    fn a_sweep_drops_what_was_rendered_from_dropped_answers() {
+        let table = RenderedAnswers::new(1 << 20, &Registry::default());
+        let alive = answer();
+        render(&table, &alive, 10);
+        let bytes = table.lock().bytes();
+        render(&table, &answer(), 1_000);
+        table.sweep();
+        assert_eq!(table.lock().bytes(), bytes);
     }
 
     #[test]

@@ -118,13 +118,14 @@ impl Server {
         }
     }
 
-    /// Ends the intervals of the metrics and updates the gauges, for as long as the server runs.
+    /// Ends the intervals of the metrics, updates the gauges and frees outdated answers, for as long as the server runs.
     pub async fn keep_metrics(&self) {
         let mut draining = self.shared.draining.subscribe();
         loop {
             if tokio::time::timeout(INTERVAL, stopping(&mut draining)).await.is_ok() {
                 return;
             }
+            self.shared.answers.sweep();
             self.shared.refresh_gauges().await;
             self.shared.metrics.rotate(self.shared.node.host().wall.now_ms());
         }

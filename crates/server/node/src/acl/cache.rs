@@ -4,12 +4,13 @@
 //! thousand tokens of one role share one entry in the second. Unknown secrets are never kept, so guessing evicts
 //! nothing.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use quorate_acl::{Authorizer, DefaultPolicy};
 use quorate_base::panics::OrAbort as _;
-use quorate_protocol::{Bearer, Held, Holder, Refusal};
-use quorate_state::{Grants, Index, Revocation, SecretDigest, Token};
+use quorate_protocol::{Bearer, Caller, Held, Holder, Refusal};
+use quorate_state::{Grants, Index, Revocation, SecretDigest, State, Token};
 use ring::digest::{Context, SHA256};
 use tokio::time::Instant;
 
@@ -19,11 +20,20 @@ use crate::local::generations::Generations;
 const TABLE_BYTES_MAX: usize = 128 << 20;
 /// What an entry takes besides its rules.
 const ENTRY_BYTES: usize = 1 << 10;
+/// An idle token is confirmed after 2, 4, 8 and so on sweeps, and at least this often: about once an hour.
+const CONFIRM_SWEEPS_MAX: u64 = 64;
 
 /// See the module's description.
 pub(crate) struct Cache {
-    known: Mutex<Generations<SecretDigest, (Arc<Held>, Source)>>,
+    known: Mutex<Generations<SecretDigest, Entry>>,
     compiled: Mutex<Generations<[u8; 32], Arc<Authorizer>>>,
+}
+
+struct Entry {
+    held: Arc<Held>,
+    source: Source,
+    /// How many sweeps there were since it was learned.
+    sweeps: u64,
 }
 
 /// Where the knowledge about a secret came from, which says how long it holds.
@@ -31,10 +41,10 @@ pub(crate) struct Cache {
 pub(crate) enum Source {
     /// A server's own state. It holds while that has the same token, and no policy or role has changed.
     State { token: Arc<Token>, rules_changed: Index },
-    /// A server that was asked at this time.
-    Server(Instant),
-    /// The primary datacenter.
-    Primary(Arc<Resolved>),
+    /// A server that was asked at this time about this caller.
+    Server(Instant, Caller),
+    /// The primary datacenter, which was asked about this caller.
+    Primary(Arc<Resolved>, Caller),
 }
 
 /// What the primary datacenter said about a token.
@@ -64,15 +74,38 @@ fn weight(rules_bytes: usize) -> usize {
 impl Cache {
     /// What is known about a secret, if `holds` accepts its source.
     pub(crate) fn get(&self, secret: &SecretDigest, holds: impl FnOnce(&Source) -> bool) -> Option<Arc<Held>> {
-        self.known.lock().or_abort().get(secret).filter(|(_, source)| holds(source)).map(|(held, _)| held.clone())
+        self.known.lock().or_abort().get(secret).filter(|entry| holds(&entry.source)).map(|entry| entry.held.clone())
     }
 
     /// What the primary datacenter said about a secret, however long ago.
     pub(crate) fn resolved(&self, secret: &SecretDigest) -> Option<(Arc<Held>, Arc<Resolved>)> {
         match self.known.lock().or_abort().get(secret)? {
-            (held, Source::Primary(resolved)) => Some((held.clone(), resolved.clone())),
+            Entry { held, source: Source::Primary(resolved, _), .. } => Some((held.clone(), resolved.clone())),
             _ => None,
         }
+    }
+
+    /// Whether anything is known about a secret.
+    pub(crate) fn contains(&self, secret: &SecretDigest) -> bool {
+        self.known.lock().or_abort().contains(secret)
+    }
+
+    /// Drops the tokens that have left `state`, and the rules that nobody holds. Returns the tokens from other sources
+    /// that are due to be confirmed.
+    pub(crate) fn sweep(&self, state: &State) -> BTreeMap<SecretDigest, Source> {
+        let mut due = BTreeMap::new();
+        self.known.lock().or_abort().retain(|secret, Entry { source, sweeps, .. }| {
+            if matches!(source, Source::State { .. }) {
+                return state.token_by_secret(secret).is_some();
+            }
+            *sweeps += 1;
+            if *sweeps > 1 && (sweeps.is_power_of_two() || sweeps.is_multiple_of(CONFIRM_SWEEPS_MAX)) {
+                due.insert(*secret, source.clone());
+            }
+            true
+        });
+        self.compiled.lock().or_abort().retain(|_, authorizer| Arc::strong_count(authorizer) > 1);
+        due
     }
 
     /// Forgets all secrets.
@@ -95,7 +128,8 @@ impl Cache {
     ) -> Result<Arc<Held>, Refusal> {
         let held = self.compile(Bearer::Token(holder.accessor), &holder.rules, default)?;
         let held = Arc::new(Held { expires_ms: holder.expires_ms, ..held });
-        self.known.lock().or_abort().insert(secret, (held.clone(), source), weight(holder.bytes()));
+        let entry = Entry { held: held.clone(), source, sweeps: 0 };
+        self.known.lock().or_abort().insert(secret, entry, weight(holder.bytes()));
         Ok(held)
     }
 
@@ -130,4 +164,33 @@ fn digest_of(rules: &[Arc<str>], default: DefaultPolicy) -> [u8; 32] {
     let mut digest = [0; 32];
     digest.copy_from_slice(context.finish().as_ref());
     digest
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn learn(cache: &Cache, source: Source) -> Arc<Held> {
+        let holder =
+            Holder { accessor: uuid::Uuid::nil(), expires_ms: None, rules: Vec::new(), allows_by_default: false };
+        cache.learn(SecretDigest::of("secret"), &holder, source, DefaultPolicy::Deny).unwrap()
+    }
+
+    #[test]
+    fn a_token_that_left_the_state_is_freed_with_its_rules() {
+        let cache = Cache::default();
+        let source = Source::State { token: Arc::default(), rules_changed: 0 };
+        let rules = Arc::downgrade(&learn(&cache, source).authorizer);
+        assert!(rules.upgrade().is_some());
+        assert!(cache.sweep(&State::default()).is_empty());
+        assert!(rules.upgrade().is_none());
+    }
+
+    #[test]
+    fn an_idle_token_is_confirmed_with_growing_pauses() {
+        let cache = Cache::default();
+        learn(&cache, Source::Server(Instant::now(), Caller::with_token("secret")));
+        let due: Vec<u64> = (1..=200).filter(|_| !cache.sweep(&State::default()).is_empty()).collect();
+        assert_eq!(due, [2, 4, 8, 16, 32, 64, 128, 192]);
+    }
 }

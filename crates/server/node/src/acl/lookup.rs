@@ -23,7 +23,7 @@ impl Acl {
         caller: &Caller,
         config: &AclConfig,
     ) -> Option<Arc<Held>> {
-        let is_fresh = |source: &Source| matches!(source, Source::Server(asked) if asked.elapsed() < config.ttl);
+        let is_fresh = |source: &Source| matches!(source, Source::Server(asked, _) if asked.elapsed() < config.ttl);
         if let Some(held) = self.cache.get(&caller.digest(), is_fresh) {
             self.store.metrics.tokens_hit.increment();
             return Some(held);
@@ -159,20 +159,15 @@ impl Acl {
         let there = self.clone();
         let secret = caller.digest();
         let is_long = holder.bytes() > SHORT_RULES_BYTES_MAX;
-        let learn = move || there.cache.learn(secret, &holder, Source::Server(asked), default);
+        let source = Source::Server(asked, caller.clone());
+        let learn = move || there.cache.learn(secret, &holder, source, default);
         self.unless_expired(caller, self.workers.run_if_long(is_long, learn).await?)
     }
 
     /// `None` if the servers have ACLs switched off.
     async fn ask_for_holder(self: &Arc<Self>, caller: &Caller) -> Result<Option<Holder>, Refusal> {
         self.store.metrics.tokens_missed.increment();
-        let acl = self.clone();
-        let wait = self.leader_wait();
-        let here = move |request: Request| -> Waiting {
-            Box::pin(async move { acl.holder(&request.caller, wait).await.map(Reply::Holder) })
-        };
-        let resolve = calls::resolve().by(caller.clone());
-        let reply = resolve.via(|request| self.role.router().forward(request, None, wait).or_here(here)).await;
+        let reply = self.send_lookup(caller).await;
         if let Some(client) = self.role.client() {
             client.lookups.set_failing(matches!(reply, Err(Refusal::NotRead(_))));
         }
@@ -186,6 +181,17 @@ impl Acl {
                 Err(refusal)
             }
         }
+    }
+
+    /// Asks a server about a token, and records nothing.
+    pub(super) async fn send_lookup(self: &Arc<Self>, caller: &Caller) -> Result<Holder, Refusal> {
+        let acl = self.clone();
+        let wait = self.leader_wait();
+        let here = move |request: Request| -> Waiting {
+            Box::pin(async move { acl.holder(&request.caller, wait).await.map(Reply::Holder) })
+        };
+        let resolve = calls::resolve().by(caller.clone());
+        resolve.via(|request| self.role.router().forward(request, None, wait).or_here(here)).await
     }
 
     fn while_down(&self, caller: &Caller, config: &AclConfig) -> Result<Arc<Held>, Refusal> {

@@ -22,6 +22,7 @@ mod needs;
 mod resolve;
 mod secondary;
 mod standby;
+mod sweep;
 mod token_name;
 mod tokens;
 mod validate;

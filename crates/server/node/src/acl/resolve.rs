@@ -268,7 +268,7 @@ impl Acl {
         let changed = state.last_change(&Topic::Rules);
         let is_current = |source: &Source| match source {
             Source::State { token: old, rules_changed } => Arc::ptr_eq(old, token) && *rules_changed == changed,
-            Source::Server(_) | Source::Primary(_) => false,
+            Source::Server(..) | Source::Primary(..) => false,
         };
         if let Some(held) = self.cache.get(&secret, is_current) {
             self.store.metrics.tokens_hit.increment();

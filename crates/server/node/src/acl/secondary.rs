@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_protocol::{Caller, Consistency, DefaultPolicy, FederationReply, Held, Holder, Refusal, calls};
-use quorate_state::{ANONYMOUS_TOKEN, Feed, Grants, Revocation, State, Token, Topic};
+use quorate_state::{ANONYMOUS_TOKEN, Feed, Grants, Index, Revocation, State, Token, Topic};
 use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
@@ -178,11 +178,7 @@ impl Acl {
 
     async fn ask_primary(self: &Arc<Self>, caller: &Caller) -> Result<Known, Refusal> {
         self.store.metrics.tokens_missed.increment();
-        let (link, index) = {
-            let state = self.store.published();
-            let primary = self.local.remote_primary(&state).ok_or_else(Refusal::unknown_token)?;
-            (self.wan.as_ref().ok_or(Refusal::NoPath)?.link(primary)?, state.index().max(1))
-        };
+        let (link, index) = self.link_to_primary()?;
         let asked = Instant::now();
         let secret = caller.digest();
         let reply = self.send_resolve(&link, caller).await.inspect_err(|refusal| {
@@ -200,7 +196,14 @@ impl Acl {
         self.learn_resolved(caller, Resolved { holder, grants: *grants, had_copies, revocation, asked, index }).await
     }
 
-    async fn send_resolve(&self, link: &Link, caller: &Caller) -> Result<Resolution, Refusal> {
+    /// The link to the primary, and the index of the state that names it.
+    pub(super) fn link_to_primary(&self) -> Result<(Arc<Link>, Index), Refusal> {
+        let state = self.store.published();
+        let primary = self.local.remote_primary(&state).ok_or_else(Refusal::unknown_token)?;
+        Ok((self.wan.as_ref().ok_or(Refusal::NoPath)?.link(primary)?, state.index().max(1)))
+    }
+
+    pub(super) async fn send_resolve(&self, link: &Link, caller: &Caller) -> Result<Resolution, Refusal> {
         if link.is_adapted() {
             let replication = self.for_remote(self.tokens.get(AgentToken::Replication));
             return link.adapter()?.resolve(link, &self.store, caller, replication).await;
@@ -216,9 +219,8 @@ impl Acl {
         let secret = caller.digest();
         let is_long = resolved.holder.bytes() > SHORT_RULES_BYTES_MAX;
         let resolved = Arc::new(resolved);
-        let learn = move || {
-            Ok((acl.cache.learn(secret, &resolved.holder, Source::Primary(resolved.clone()), default)?, resolved))
-        };
+        let source = Source::Primary(resolved.clone(), caller.clone());
+        let learn = move || Ok((acl.cache.learn(secret, &resolved.holder, source, default)?, resolved));
         self.workers.run_if_long(is_long, learn).await?
     }
 

@@ -1,7 +1,7 @@
 //! A table of recently used entries, limited in bytes.
 //!
 //! Entries are young when they are added or used. When the young ones take up half of the limit, they become the old
-//! ones, and the previous old ones are forgotten.
+//! ones, and the previous old ones are forgotten. A table that never fills up relies on its owner to call `age` or `retain`.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -63,7 +63,26 @@ impl<K: Eq + Hash, V> Generations<K, V> {
         self.young.bytes += weight;
         self.young.entries.insert(key, (value, weight));
         if self.young.bytes > self.bytes_max / 2 {
-            self.old = std::mem::take(&mut self.young);
+            self.age();
+        }
+    }
+
+    /// Whether there is an entry. This doesn't count as a use.
+    pub fn contains(&self, key: &K) -> bool {
+        self.young.entries.contains_key(key) || self.old.entries.contains_key(key)
+    }
+
+    /// Forgets the entries that were not used since the table last aged.
+    pub fn age(&mut self) {
+        self.old = std::mem::take(&mut self.young);
+    }
+
+    /// Keeps only the entries that `keep` accepts. This doesn't count as a use.
+    pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
+        for Generation { entries, bytes } in [&mut self.young, &mut self.old] {
+            entries.retain(|key, (value, _)| keep(key, value));
+            entries.shrink_to(2 * entries.len());
+            *bytes = entries.values().map(|(_, weight)| weight).sum();
         }
     }
 
@@ -96,6 +115,28 @@ mod tests {
             assert!(table.bytes() <= BYTES_MAX + 20, "{number}: {}", table.bytes());
         }
         assert_eq!(table.get(&1), None);
+    }
+
+    #[test]
+    fn only_used_entries_survive_ageing_twice() {
+        let mut table = Generations::new(100);
+        table.insert(1, "used", 1);
+        table.insert(2, "idle", 2);
+        table.age();
+        assert!(table.get(&1).is_some() && table.contains(&2));
+        table.age();
+        assert_eq!((table.contains(&1), table.contains(&2), table.bytes()), (true, false, 1));
+    }
+
+    #[test]
+    fn rejected_entries_leave_both_generations() {
+        let mut table = Generations::new(100);
+        table.insert(1, "dead", 1);
+        table.insert(2, "alive", 2);
+        table.age();
+        table.insert(3, "dead", 4);
+        table.retain(|_, value| *value == "alive");
+        assert_eq!((table.bytes(), table.get(&2)), (2, Some(&"alive")));
     }
 
     #[test]

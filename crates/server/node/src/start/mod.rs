@@ -1,7 +1,7 @@
 //! Starts a node: its parts, and the tasks that run with it.
 //!
 //! - `cluster` starts it among others, `announce` keeps a server's tags current, and `incoming` and `registrar` answer their calls.
-//! - `condition`, `coordinates`, `cut_off` and `moves` are tasks that last as long as the node.
+//! - `condition`, `coordinates`, `cut_off`, `moves` and `sweep` are tasks that last as long as the node.
 
 mod announce;
 mod cluster;
@@ -11,6 +11,7 @@ mod cut_off;
 mod incoming;
 mod moves;
 mod registrar;
+mod sweep;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,7 +59,9 @@ impl Handle {
         let rotation_spread = config.rotation_spread;
         let node = Arc::new(boxed_assemble(config, host, transport).await?);
         spawn_tasks(&node, duties);
-        Ok(Self(node.clone(), Arc::new(Identities::new(requester(&node), rotation_spread))))
+        let identities = Arc::new(Identities::new(requester(&node), rotation_spread));
+        sweep::spawn(&node, &identities);
+        Ok(Self(node, identities))
     }
 
     /// Starts a server that is a cluster of its own and talks to no other node. For tests, and for programs that want a

@@ -539,6 +539,35 @@ async fn a_client_agent_cannot_propose_internal_commands_while_acls_are_off() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_deleted_token_frees_its_leaves_and_an_idle_one_survives_an_outage() {
+    const RULES: &str = r#"service "web" { policy = "write" }"#;
+    let world = World::start_with(|config, _| {
+        config.acl = settings(DownPolicy::ExtendCache);
+        config.connect = true;
+    })
+    .await;
+    let leaf = async |node: u8, caller: &Caller| {
+        let request = IdentityRequest { datacenter: "".into(), client: None, wait: None };
+        world.node(node).identities().leaf(caller.clone(), "web".to_owned(), request).await
+    };
+    until("there is a CA", async || leaf(CLIENTS[0], &management()).await.is_ok()).await;
+    let idle = Holder::new(&world, RULES).await;
+    let deleted = Holder::new(&world, RULES).await;
+    let kept = leaf(CLIENTS[0], &idle.caller).await.unwrap();
+    let on_client = Arc::downgrade(&leaf(CLIENTS[0], &deleted.caller).await.unwrap());
+    let on_server = Arc::downgrade(&leaf(world.leader(), &deleted.caller).await.unwrap());
+    assert_eq!((on_client.strong_count(), on_server.strong_count()), (1, 1));
+
+    deleted.delete(&world).await;
+    sleep(Duration::from_secs(150)).await;
+    assert_eq!((on_client.strong_count(), on_server.strong_count()), (0, 0));
+
+    SERVERS.into_iter().for_each(|server| world.kill(server));
+    sleep(LONG).await;
+    assert!(Arc::ptr_eq(&leaf(CLIENTS[0], &idle.caller).await.unwrap(), &kept));
+}
+
+#[tokio::test(start_paused = true)]
 async fn dns_keeps_its_view_when_the_token_expires_during_an_outage() {
     let world = closed(DownPolicy::ExtendCache).await;
     let node = world.node(CLIENTS[0]);

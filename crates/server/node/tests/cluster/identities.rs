@@ -63,6 +63,15 @@ async fn a_leaf_is_served_without_a_leader_until_it_expires() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_expired_leaf_is_freed() {
+    let (_closed, node) = start(SHORT).await;
+    let cached = Arc::downgrade(&leaf(&node, "web", None).await.unwrap());
+    assert!(cached.upgrade().is_some());
+    sleep(Duration::from_secs(90)).await;
+    assert!(cached.upgrade().is_none());
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_leader_keeps_to_its_rate_and_equal_requests_share_a_leaf() {
     let (_closed, node) = start(r#"{"CSRMaxPerSecond": 1}"#).await;
     let equal = join_all((0..20).map(|_| leaf(&node, "web", None))).await;

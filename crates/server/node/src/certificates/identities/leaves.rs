@@ -106,6 +106,15 @@ impl Leaves {
         }
     }
 
+    /// Drops the idle slots whose token is gone, or that have no valid leaf. The others may be needed in an outage.
+    pub(super) fn sweep(&self) {
+        let now_ms = self.now_ms();
+        self.slots.lock().or_abort().retain(|(_, secret, _), (slot, _)| {
+            let is_valid = slot.borrow().valid(now_ms).is_some();
+            Arc::strong_count(slot) > 1 || is_valid && !self.node.acl.has_forgotten(secret)
+        });
+    }
+
     /// Finds or adds a slot. To make room, one without a leaf goes first, and then the least recently used.
     fn slot(&self, applicant: &Applicant) -> Result<Shared, Refusal> {
         let name = (applicant.datacenter.clone(), applicant.caller.digest(), applicant.service.clone());

@@ -96,6 +96,11 @@ impl Identities {
         })
     }
 
+    /// Drops the leaves that can't be served again.
+    pub(crate) fn sweep(&self) {
+        self.leaves.sweep();
+    }
+
     /// Ends all waits. Each is answered with what is known.
     pub(crate) fn end_waits(&self) {
         self.ends.send_replace(());

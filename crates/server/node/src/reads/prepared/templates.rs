@@ -45,6 +45,11 @@ impl Templates {
         }
     }
 
+    /// Drops the expressions that were not used since the last call.
+    pub(crate) fn age(&self) {
+        self.patterns().age();
+    }
+
     /// Whether resolving a name may take long, because an expression is large or has yet to be compiled.
     pub(crate) fn is_long(&self, state: &State, name: &str) -> bool {
         let Ok(Some(query)) = find(state, name) else { return false };
