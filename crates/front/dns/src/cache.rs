@@ -2,13 +2,13 @@
 //!
 //! Finding that out for ten instances takes some fifty searches in the state, more than everything else in a question.
 //! The state knows when the health of a service last changed, including its nodes and tags; until then, the result
-//! stays valid. Asking for that takes one search per instance, so it is done only when the catalog has changed at all.
+//! stays valid. After that, only the instances that have changed are looked at again.
 //! Entries keep their instances in memory, so the cache is bounded, and cleared when it is full: popular services are
 //! back after their next question.
 
 use std::collections::HashMap;
 
-use quorate_state::{Index, Reach, State, Topic};
+use quorate_state::{ChangedInstance, Index, OnNode, Reach, State, Topic, instance_order};
 
 use crate::catalog::{self, Found};
 use crate::ports;
@@ -17,6 +17,8 @@ use crate::ports;
 const ENTRIES_MAX: usize = 256;
 /// The most instances that one thread remembers for all questions together: 6 MB. Checking that many takes a second.
 const INSTANCES_MAX: usize = 262_144;
+/// After more changes than this, an entry is built anew. Each of them may move all its instances.
+const CHANGES_MAX: usize = 1_024;
 
 /// Instances, by the name in the question.
 #[derive(Debug, Default)]
@@ -28,10 +30,10 @@ pub(crate) struct Cache {
 
 #[derive(Debug)]
 struct Entry {
-    /// When the service's health had last changed.
+    /// The service's health.
+    topic: Topic,
+    /// When that had last changed.
     changed: Index,
-    /// When the catalog had last changed at the latest check.
-    catalog_changed: Index,
     /// On a client agent, what the servers send depends on the permissions of the agent's token, too.
     edition: u64,
     instances: Vec<Found>,
@@ -50,17 +52,31 @@ impl Cache {
         }
     }
 
-    /// Whether the entry for `asked`, about the service `name`, is still valid.
-    fn has_current(&mut self, (state, edition): (&State, u64), asked: &[u8], reach: Reach, name: &str) -> bool {
-        let Some(entry) = self.entries.get_mut(asked).filter(|entry| entry.edition == edition) else { return false };
-        let catalog_changed = state.last_change_of_catalog();
-        if entry.catalog_changed != catalog_changed {
-            if entry.changed != state.last_change(&topic(reach, name)) {
-                return false;
-            }
-            entry.catalog_changed = catalog_changed;
+    /// Brings the entry for `asked`, about the service `name`, up to date. `None` if it must be built anew.
+    fn update(
+        &mut self,
+        (state, edition): (&State, u64),
+        asked: &[u8],
+        (reach, name): (Reach, &str),
+        select: impl Fn(OnNode<'_>) -> Option<Found>,
+    ) -> Option<()> {
+        let entry = self.entries.get_mut(asked).filter(|entry| entry.edition == edition)?;
+        let changed = state.last_change(&entry.topic);
+        if changed <= entry.changed {
+            // A question that has waited may come with an older state.
+            return (changed == entry.changed).then_some(());
         }
-        true
+        let changes = state.instances_changed_after(reach, name, entry.changed, CHANGES_MAX)?;
+        self.instances -= entry.instances.len();
+        for ChangedInstance { before, now } in changes {
+            let Some((node, service)) = now.or(before) else { continue };
+            let id = instance_order(&node.name, &service.id);
+            let found = entry.instances.binary_search_by(|it| instance_order(&it.node.name, &it.service.id).cmp(&id));
+            entry.instances.splice(found.map_or_else(|at| at..at, |at| at..at + 1), now.and_then(&select));
+        }
+        self.instances += entry.instances.len();
+        entry.changed = changed;
+        (self.instances <= INSTANCES_MAX).then_some(())
     }
 
     /// The healthy instances with this name, tag and port, which is what `asked` means. `None` if there are too many to
@@ -74,12 +90,13 @@ impl Cache {
         port: Option<&str>,
         only_passing: bool,
     ) -> Option<&[Found]> {
-        if !self.has_current((state, edition), asked, reach, name) {
+        let select = |(node, service): OnNode<'_>| {
+            let status = catalog::served_status(state, service, tag, only_passing)?;
+            ports::has(service, port).then(|| Found { node: node.clone(), service: service.clone(), status })
+        };
+        if self.update((state, edition), asked, (reach, name), select).is_none() {
             self.forget(asked);
-            let mut instances: Vec<Found> = catalog::in_service(state, reach, name, tag, only_passing)
-                .map(|(node, service, status)| Found { node: node.clone(), service: service.clone(), status })
-                .collect();
-            instances.retain(|found| ports::has(&found.service, port));
+            let instances: Vec<Found> = state.instances_of(reach, name).filter_map(select).collect();
             let is_made_up =
                 instances.is_empty() && (tag.or(port).is_some() || state.instances_of(reach, name).next().is_none());
             if is_made_up {
@@ -92,17 +109,9 @@ impl Cache {
                 self.clear();
             }
             self.instances += instances.len();
-            let changed = state.last_change(&topic(reach, name));
-            let catalog_changed = state.last_change_of_catalog();
-            self.entries.insert(asked.into(), Entry { changed, catalog_changed, edition, instances });
+            let topic = Topic::health_of(reach, name);
+            self.entries.insert(asked.into(), Entry { changed: state.last_change(&topic), topic, edition, instances });
         }
         self.entries.get(asked).map(|entry| entry.instances.as_slice())
-    }
-}
-
-fn topic(reach: Reach, name: &str) -> Topic {
-    match reach {
-        Reach::Direct => Topic::health(name),
-        Reach::Mesh => Topic::mesh_health(name),
     }
 }

@@ -87,19 +87,24 @@ pub(crate) fn in_service<'s, 'n>(
     tag: Option<&'n str>,
     only_passing: bool,
 ) -> impl Iterator<Item = (&'s Arc<Node>, &'s Arc<Service>, CheckStatus)> + use<'s, 'n> {
-    let worst_taken = worst_served(only_passing);
-    let has_tag = move |service: &Service| tag.is_none_or(|tag| service.tags.iter().any(|known| is_same(known, tag)));
-    let instances = state.instances_of(reach, name).filter(move |(_, service)| has_tag(service));
-    instances.filter_map(move |(node, service)| {
-        let checks = state.checks_of_node(&node.name).chain(state.checks_of_instance(&node.name, &service.id));
-        let mut worst = CheckStatus::Passing;
-        for check in checks {
-            worst = worst.max(check.status);
-            if worst > worst_taken {
-                return None;
-            }
-        }
-        Some((node, service, worst))
+    let instances = state.instances_of(reach, name);
+    instances
+        .filter_map(move |(node, service)| Some((node, service, served_status(state, service, tag, only_passing)?)))
+}
+
+/// The worst status of an instance's checks and its node's, if it is healthy and has the tag.
+pub(crate) fn served_status(
+    state: &State,
+    service: &Service,
+    tag: Option<&str>,
+    only_passing: bool,
+) -> Option<CheckStatus> {
+    if tag.is_some_and(|tag| !service.tags.iter().any(|known| is_same(known, tag))) {
+        return None;
+    }
+    let mut checks = state.checks_of_node(&service.node).chain(state.checks_of_instance(&service.node, &service.id));
+    checks.try_fold(CheckStatus::Passing, |worst, check| {
+        (check.status <= worst_served(only_passing)).then(|| worst.max(check.status))
     })
 }
 

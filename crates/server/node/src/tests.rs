@@ -26,6 +26,8 @@ struct Servers {
     state: watch::Sender<State>,
     /// How many queries are outstanding.
     queries: AtomicUsize,
+    /// How many entries all answers have had.
+    entries_sent: AtomicUsize,
     /// How long answers spend in transit.
     delay: watch::Sender<Duration>,
 }
@@ -45,7 +47,7 @@ impl Servers {
         self.queries.fetch_add(1, Ordering::Relaxed);
         let _present = Present(&self.queries);
         let evaluator = Evaluator::new(ask.query).expect("a filter");
-        let seen = ask.wait.map_or(0, |wait| wait.seen);
+        let seen = ask.wait.map_or(0, |wait| evaluator.query.cursor().map_or(wait.seen, |cursor| cursor.index.max(1)));
         let mut states = self.state.subscribe();
         let is_news = |state: &State| evaluator.query.index(state) > seen;
         let answer = evaluator
@@ -55,6 +57,7 @@ impl Servers {
                 &Permissions::all(request.caller),
             )
             .expect("an answer");
+        self.entries_sent.fetch_add(answer.answer.entries(), Ordering::Relaxed);
         let delay = *self.delay.borrow();
         sleep(delay).await;
         let answered = Answered::new(answer.into(), Freshness::LEADER);
@@ -118,6 +121,7 @@ async fn start() -> (Handle, Arc<Servers>) {
     let servers = Arc::new(Servers {
         state: watch::Sender::new(State::new()),
         queries: AtomicUsize::new(0),
+        entries_sent: AtomicUsize::new(0),
         delay: watch::Sender::default(),
     });
     let peers: Arc<dyn Peers> = Arc::new(ToState(servers.clone()));
@@ -153,6 +157,40 @@ async fn a_view_is_current_as_long_as_it_is_used_and_then_forgotten() {
     }
     sleep(Duration::from_mins(7)).await;
     assert_eq!((instances(&node, "web"), servers.queries.load(Ordering::Relaxed)), (None, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_view_gets_only_the_instance_that_has_changed() {
+    let (node, servers) = start().await;
+    (0..50).for_each(|number| servers.register(&number.to_string()));
+    client(&node).learn(&service("web"), Consistency::STALE).await.expect("an answer");
+    assert_eq!(servers.entries_sent.swap(0, Ordering::Relaxed), 100);
+    servers.register("new");
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!((instances(&node, "web"), servers.entries_sent.load(Ordering::Relaxed)), (Some(51), 2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_blocking_query_for_a_long_list_gets_only_the_instance_that_has_changed() {
+    let (node, servers) = start().await;
+    (0..50).for_each(|number| servers.register(&number.to_string()));
+    let query = Subject::service("web").queries().swap_remove(0);
+    let ask = Ask { query, consistency: Consistency::Default, wait: None, near: None };
+    let mut wait = Wait { seen: 1, at_most: Duration::from_mins(10) };
+    let mut sent = Vec::new();
+    for count in 50..54 {
+        let waiting = client(&node).queries.wait("".into(), Caller::anonymous(), ask.clone(), wait);
+        let change = async {
+            // The copy outlives several sweeps, because somebody waits for it.
+            sleep(Duration::from_mins(4)).await;
+            servers.register(&count.to_string());
+        };
+        let answered = if count == 50 { waiting.await } else { tokio::join!(waiting, change).0 }.expect("an answer");
+        assert_eq!(answered.content().health().expect("instances").len(), count);
+        wait.seen = answered.answer.index;
+        sent.push(servers.entries_sent.swap(0, Ordering::Relaxed));
+    }
+    assert_eq!(sent, [100, 102, 2, 2]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -65,6 +65,7 @@ impl Acl {
             {
                 permissions.require(Resource::Key, List, prefix.as_bytes())
             }
+            Query::Changes(it) => it.lists().iter().try_for_each(|list| self.check_query(permissions, list)),
             Query::NodeCoordinate { node, .. } => permissions.require(Resource::Node, Read, &**node),
             Query::Autopilot
             | Query::Summary(SummaryQuery::Overview | SummaryQuery::Usage | SummaryQuery::Federation) => {

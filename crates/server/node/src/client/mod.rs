@@ -10,6 +10,7 @@
 mod contact;
 mod follow;
 mod lookups;
+mod part;
 mod route;
 mod views;
 
@@ -23,12 +24,13 @@ use tokio::time::Instant;
 
 use self::contact::Contact;
 pub(crate) use self::lookups::Lookups;
+pub(crate) use self::part::Part;
 use self::route::ToServers;
 pub use self::views::Subject;
 #[cfg(test)]
 pub(crate) use self::views::VIEWS_MAX;
 use self::views::Views;
-pub(crate) use self::views::{Known, Part, ViewKey};
+pub(crate) use self::views::{Known, ViewKey};
 use crate::local::Local;
 use crate::local::workers::Workers;
 use crate::routing::throttle::RequestRate;
@@ -37,6 +39,7 @@ use crate::store::Store;
 
 /// See the module's description.
 pub(crate) struct Client {
+    local: Arc<Local>,
     store: Arc<Store>,
     workers: Arc<Workers>,
     route: Arc<ToServers>,
@@ -70,9 +73,9 @@ impl Client {
         let router = Arc::new(Router::new(local.clone(), route.clone(), links));
         local.host.spawn(route::reconnect(Arc::downgrade(&route), Arc::downgrade(&router), outages));
         let sender = router.clone();
-        let queries = SharedQueries::new(router.clone(), move |request| sender.ask(request));
+        let queries = SharedQueries::new(router.clone(), workers.clone(), move |request| sender.ask(request));
         let (views, lookups) = Default::default();
-        Arc::new(Self { store, workers, route, router, queries, views, lookups, tasks })
+        Arc::new(Self { local, store, workers, route, router, queries, views, lookups, tasks })
     }
 
     pub(crate) fn contact(&self) -> &Contact {

@@ -6,15 +6,16 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
 use quorate_base::panics::OrAbort as _;
-use quorate_protocol::{Answer, FilterText, HealthQuery, Indexed, Permissions, Query};
-use quorate_state::{Changes, Index, Record, State, Topic, fold};
+use quorate_protocol::{FilterText, HealthQuery, Permissions, Query};
+use quorate_state::{Changes, Index, Topic, fold};
 use tokio::sync::Notify;
 
+use super::Part;
 use crate::store::watch::WatchTable;
 
 /// The maximum number of views. Each has a blocking query parked on a server.
@@ -67,14 +68,13 @@ impl Subject {
         !matches!(self, Self::Address(_))
     }
 
-    /// The topics that a change to the subject touches.
-    fn topics(&self) -> Vec<Topic> {
+    /// The topic that a change to the subject touches.
+    pub(super) fn topic(&self) -> Topic {
         match self {
-            // The second topic records when the catalog last changed.
-            Self::Service(name) => vec![Topic::health(name), Topic::Checks],
-            Self::Mesh(name) => vec![Topic::mesh_health(name), Topic::Checks],
-            Self::Node(name) => vec![Topic::node(name), Topic::Nodes],
-            Self::Address(_) => vec![Topic::Nodes],
+            Self::Service(name) => Topic::health(name),
+            Self::Mesh(name) => Topic::mesh_health(name),
+            Self::Node(name) => Topic::node(name),
+            Self::Address(_) => Topic::Nodes,
         }
     }
 }
@@ -96,73 +96,6 @@ impl ViewKey {
             _ => return None,
         };
         Some(Self { permissions: permissions.clone(), subject })
-    }
-}
-
-/// What is known about a subject.
-pub(crate) struct Part {
-    /// A state that contains only this subject.
-    pub(crate) state: Arc<State>,
-    /// The index of the answers that it was built from.
-    pub(crate) index: Index,
-    /// Whether the servers reported that they left something out.
-    pub(crate) is_filtered: bool,
-    /// Differs between all parts. Those for different permissions may have the same index.
-    pub(crate) edition: u64,
-    entries: usize,
-}
-
-impl Part {
-    /// Puts a state together. This takes about a microsecond for each entry.
-    pub(crate) fn new(subject: &Subject, answers: &[Arc<Indexed>]) -> Self {
-        static EDITIONS: AtomicU64 = AtomicU64::new(1);
-        let mut builder = State::from_records();
-        for answer in answers {
-            records(subject, &answer.answer).into_iter().for_each(|record| builder.push(record));
-        }
-        let index = answers.iter().map(|answer| answer.index).max().unwrap_or(1);
-        subject.topics().into_iter().for_each(|topic| builder.push(Record::Mark(topic, index)));
-        let entries = answers.iter().map(|answer| answer.answer.entries()).sum();
-        let is_filtered = answers.iter().any(|answer| answer.is_filtered);
-        Self {
-            state: Arc::new(builder.finish()),
-            index,
-            is_filtered,
-            edition: EDITIONS.fetch_add(1, Ordering::Relaxed),
-            entries,
-        }
-    }
-
-    pub(crate) fn entries(&self) -> usize {
-        self.entries
-    }
-
-    /// Whether the subject exists.
-    fn exists(&self) -> bool {
-        self.entries > 0
-    }
-}
-
-/// The entries in an answer, nodes first.
-fn records(subject: &Subject, answer: &Answer) -> Vec<Record> {
-    match answer {
-        Answer::Health(instances) => instances
-            .iter()
-            .flat_map(|instance| {
-                let place = [Record::Node(instance.node.clone()), Record::Service(instance.service.clone())];
-                place.into_iter().chain(instance.checks.iter().cloned().map(Record::Check))
-            })
-            .collect(),
-        Answer::Instances(instances) => instances
-            .iter()
-            .flat_map(|(node, service)| [Record::Node(node.clone()), Record::Service(service.clone())])
-            .collect(),
-        Answer::Nodes(nodes) => nodes.iter().cloned().map(Record::Node).collect(),
-        // Servers also match nodes by id prefix. Such a node has a different name.
-        Answer::NodeServices(Some(found)) if *subject == Subject::node(&found.node.name) => {
-            vec![Record::Node(found.node.clone())]
-        }
-        _ => Vec::new(),
     }
 }
 
@@ -288,7 +221,7 @@ impl Views {
         let _changing = self.changing.lock().or_abort();
         let mut known = Known::clone(&self.known.load());
         let result = change(&mut known);
-        watches.publish(&Changes::of(view_key.subject.topics()), || self.known.store(Arc::new(known)));
+        watches.publish(&Changes::of([view_key.subject.topic()]), || self.known.store(Arc::new(known)));
         result
     }
 }
@@ -302,8 +235,9 @@ mod tests {
         let views = Views::default();
         let watches = WatchTable::new(1);
         let web = ViewKey { permissions: Permissions::all(Default::default()), subject: Subject::service("web") };
-        let part =
-            |entries| Arc::new(Part { state: Arc::default(), index: 1, is_filtered: false, edition: 1, entries });
+        let part = |entries| {
+            Arc::new(Part { state: Arc::default(), index: 1, is_filtered: false, edition: 1, cursor: None, entries })
+        };
         assert!(views.add(&web, part(1), &watches).is_some());
         assert!(views.replace(&web, part(ENTRIES_MAX / 4), &watches));
         assert!(!views.replace(&web, part(ENTRIES_MAX / 4 + 1), &watches));

@@ -86,8 +86,9 @@ impl Datacenters {
     ) -> Self {
         let sender = role.clone();
         let links = wan.clone();
-        let queries =
-            SharedQueries::new(role.router().clone(), move |request| send(&sender, links.as_deref(), request));
+        let queries = SharedQueries::new(role.router().clone(), workers.clone(), move |request| {
+            send(&sender, links.as_deref(), request)
+        });
         Self {
             local,
             store,

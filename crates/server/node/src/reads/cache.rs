@@ -16,7 +16,11 @@ use crate::store::watch::Watch;
 const ANSWER_BYTES: usize = 512;
 
 /// The table of cached answers.
-pub(crate) struct AnswerCache(Mutex<Generations<Asked, Entry>>);
+pub(crate) struct AnswerCache {
+    current: Mutex<Generations<Asked, Entry>>,
+    /// The last answers to expensive queries, current or not. The next answer is an update of the last.
+    bases: Mutex<Generations<Asked, Arc<Indexed>>>,
+}
 
 struct Entry {
     answer: Arc<Indexed>,
@@ -24,14 +28,30 @@ struct Entry {
 }
 
 impl AnswerCache {
-    /// A table of roughly this many bytes at most; with 0 it keeps nothing.
+    /// Roughly this many bytes of current answers at most, and as many of bases; with 0 it keeps nothing.
     pub(crate) fn new(bytes_max: usize) -> Self {
-        Self(Mutex::new(Generations::new(bytes_max)))
+        Self { current: Mutex::new(Generations::new(bytes_max)), bases: Mutex::new(Generations::new(bytes_max)) }
+    }
+
+    /// An earlier answer to a query.
+    pub(crate) fn base(&self, asked: &Asked) -> Option<Arc<Indexed>> {
+        self.bases.lock().or_abort().get(asked).cloned()
+    }
+
+    pub(crate) fn set_base(&self, asked: Asked, answer: Arc<Indexed>) {
+        let weight = ANSWER_BYTES + asked.weight_bytes() + answer.weight_bytes();
+        self.bases.lock().or_abort().insert(asked, answer, weight);
+    }
+
+    /// Forgets the answers that nobody has asked for since the last call.
+    pub(crate) fn age(&self) {
+        self.current.lock().or_abort().age();
+        self.bases.lock().or_abort().age();
     }
 
     /// The cached answer to a query, if nothing has touched it.
     pub(crate) fn get(&self, asked: &Asked) -> Option<Arc<Indexed>> {
-        let mut answers = self.0.lock().or_abort();
+        let mut answers = self.current.lock().or_abort();
         let entry = answers.get(asked)?;
         if entry.watch.is_quiet() {
             return Some(entry.answer.clone());
@@ -47,7 +67,7 @@ impl AnswerCache {
     /// found. Returns whether it was cached.
     pub(crate) fn insert(&self, asked: Asked, answer: Arc<Indexed>, watch: Watch) -> bool {
         let weight = ANSWER_BYTES + asked.weight_bytes() + answer.weight_bytes();
-        let mut answers = self.0.lock().or_abort();
+        let mut answers = self.current.lock().or_abort();
         let is_cached = answers.takes(weight) && watch.is_quiet();
         if is_cached {
             answers.insert(asked, Entry { answer, watch }, weight);

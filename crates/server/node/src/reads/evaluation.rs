@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use quorate_protocol::{Answer, Caller, Indexed, Permissions, Refusal};
+use quorate_protocol::{Answer, Caller, Evaluator, Indexed, Permissions, Refusal};
 use quorate_state::Index;
 
 use super::Reads;
@@ -19,22 +19,23 @@ pub(crate) async fn ready(node: &Reads, asked: Asked) -> Result<Evaluated, Refus
 /// The answer on the current state, with the index of that state. If it takes a long time, it is computed on another
 /// thread once it has a permit.
 pub(crate) async fn answer(node: &Arc<Reads>, evaluated: &Evaluated) -> Result<(Index, Arc<Indexed>), Refusal> {
-    node.workers.run_if_long(is_long(node, evaluated), on_state(node, evaluated)).await?
+    let evaluation = Evaluation::new(node, evaluated);
+    node.workers.run_if_long(evaluation.is_long(), move || evaluation.run()).await?
 }
 
 /// Evaluates a parked query, and prepares the answer for comparison with the last one. This runs for each change to
 /// what the query watches, and the number of parked queries is already limited.
 pub(crate) async fn next_answer(node: &Arc<Reads>, evaluated: &Evaluated) -> Result<(Index, Arc<Indexed>), Refusal> {
-    let find = on_state(node, evaluated);
-    if is_long(node, evaluated) {
+    let evaluation = Evaluation::new(node, evaluated);
+    if evaluation.is_long() {
         let find = move || {
-            let (until, answer) = find()?;
+            let (until, answer) = evaluation.run()?;
             answer.fingerprint();
             Ok::<_, Refusal>((until, answer))
         };
         return node.workers.run_always(find).await.ok_or_else(Refusal::stopping)?;
     }
-    let (until, answer) = find()?;
+    let (until, answer) = evaluation.run()?;
     prepare_to_compare(node, &answer).await;
     Ok((until, answer))
 }
@@ -47,38 +48,68 @@ pub(crate) async fn prepare_to_compare(node: &Reads, answer: &Arc<Indexed>) {
     }
 }
 
-/// The part of the state on which a client agent answers a query.
-fn part_for(node: &Reads, asked: &Asked) -> Option<Arc<Part>> {
-    node.role.client()?.views.get(&ViewKey::of(&asked.permissions, &asked.query)?)
+/// One evaluation, which may run on any thread.
+struct Evaluation {
+    node: Arc<Reads>,
+    evaluator: Arc<Evaluator>,
+    permissions: Permissions,
+    input: Input,
 }
 
-fn is_long(node: &Reads, evaluated: &Evaluated) -> bool {
-    match part_for(node, &evaluated.asked) {
-        Some(part) => evaluated.evaluator.is_long(&part.state),
-        None => evaluated.evaluator.is_long(&node.store.published()),
+/// What an answer is made from. A server uses its state as it is when the evaluation runs.
+enum Input {
+    /// A server's state.
+    State,
+    /// A server's state, and the last answer if there is one. The new answer is the base of the next.
+    Update(Option<Arc<Indexed>>),
+    /// A client agent's view.
+    View(Arc<Part>),
+}
+
+impl Evaluation {
+    fn new(node: &Arc<Reads>, Evaluated { asked, evaluator }: &Evaluated) -> Self {
+        let view = node.role.client().and_then(|it| it.views.get(&ViewKey::of(&asked.permissions, &asked.query)?));
+        let input = match view {
+            Some(part) => Input::View(part),
+            None if evaluator.is_worth_updating(&node.store.published()) => Input::Update(node.cache.base(asked)),
+            None => Input::State,
+        };
+        let permissions = match input {
+            // A server has filtered the view already, by permissions that may be newer than those known here.
+            Input::View(_) => Permissions::all(Caller::anonymous()),
+            Input::State | Input::Update(_) => asked.permissions.clone(),
+        };
+        Self { node: node.clone(), evaluator: evaluator.clone(), permissions, input }
     }
-}
 
-/// Finds the answer. A server uses its state as it is when the result is called.
-fn on_state(
-    node: &Arc<Reads>,
-    evaluated: &Evaluated,
-) -> impl FnOnce() -> Result<(Index, Arc<Indexed>), Refusal> + Send + use<> {
-    let part = part_for(node, &evaluated.asked);
-    // A server has filtered the part already, by permissions that may be newer than those known here.
-    let permissions =
-        if part.is_some() { Permissions::all(Caller::anonymous()) } else { evaluated.asked.permissions.clone() };
-    let node = node.clone();
-    let evaluator = evaluated.evaluator.clone();
-    move || {
-        let state = part.as_ref().map_or_else(|| node.store.snapshot(), |part| part.state.clone());
-        let answer = evaluator.evaluate(&state, node.local.site(), &permissions);
+    fn is_long(&self) -> bool {
+        let Self { node, evaluator, permissions, input } = self;
+        let site = node.local.site();
+        match input {
+            Input::View(part) => evaluator.is_long(&part.state, site, permissions),
+            Input::Update(Some(base)) => evaluator.is_update_long(base, &node.store.published(), site, permissions),
+            Input::State | Input::Update(None) => evaluator.is_long(&node.store.published(), site, permissions),
+        }
+    }
+
+    /// The answer, with the index of the state that it comes from.
+    fn run(self) -> Result<(Index, Arc<Indexed>), Refusal> {
+        let Self { node, evaluator, permissions, input } = self;
+        let state = if let Input::View(part) = &input { part.state.clone() } else { node.store.snapshot() };
+        let answer = match &input {
+            Input::Update(Some(base)) => evaluator.update(base, &state, node.local.site(), &permissions),
+            _ => evaluator.evaluate(&state, node.local.site(), &permissions),
+        };
         let mut answer = answer.map_err(|error| Refusal::TooCostly(error.to_string()))?;
-        answer.is_filtered |= part.is_some_and(|part| part.is_filtered);
+        answer.is_filtered |= matches!(&input, Input::View(part) if part.is_filtered);
         if let Answer::Autopilot(config @ None) = &mut answer.answer {
             // Until the state has a configuration, the servers follow their own.
             *config = Some(Arc::new(node.autopilot.clone()));
         }
-        Ok((state.index(), Arc::new(answer.counted(node.workers.account()))))
+        let answer = Arc::new(answer.counted(node.workers.account()));
+        if let Input::Update(_) = input {
+            node.cache.set_base(Asked { permissions, query: evaluator.query.clone() }, answer.clone());
+        }
+        Ok((state.index(), answer))
     }
 }

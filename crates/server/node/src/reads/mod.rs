@@ -2,12 +2,13 @@
 //!
 //! The checks, in order: whether the state is fresh enough, then the caller's permissions. An answer comes from the
 //! `cache`, or from an `evaluation`. A query that waits is parked by [`blocking`]; the entire cost of the wait is in
-//! its [`Waiting`] and in the parked query.
+//! its [`Waiting`] and in the parked query. Subscribers get only what has changed, from the `feed`.
 
 mod asked;
 mod blocking;
 mod cache;
 mod evaluation;
+mod feed;
 mod inspect;
 mod near;
 mod on_client;
@@ -46,7 +47,7 @@ pub struct Reads {
     role: Role,
     acl: Arc<Acl>,
     parked: Arc<Parked>,
-    cache: AnswerCache,
+    pub(crate) cache: AnswerCache,
     pub(crate) templates: Templates,
     /// The autopilot configuration to show while the state has none.
     autopilot: Autopilot,
@@ -67,6 +68,9 @@ impl Reads {
     /// Answers a query here, or refuses and names the node to ask.
     pub(crate) async fn ask(self: &Arc<Self>, request: &Request, ask: &Ask, wait: LeaderWait) -> Served {
         match (&self.role, &ask.near) {
+            (Role::Server(_), _) if matches!(ask.query, Query::Changes(_)) => {
+                Box::pin(feed::ask(self, request, ask, wait)).await.unwrap_or_else(|refusal| Served::Now(Err(refusal)))
+            }
             (Role::Server(_), None) => self.ask_unsorted(request, ask, wait).await,
             // Boxed, so that the usual case doesn't pay for the size of these.
             (Role::Server(_), Some(near)) => Box::pin(self.ask_near(request, ask, near, wait)).await,

@@ -1,6 +1,6 @@
 //! The format in which requests are sent. Until an upgrade is finalized, any server may go back to its earlier release.
 
-use quorate_state::Format;
+use quorate_state::{FORMAT_OF_CHANGE_FEED, Format};
 
 use super::Router;
 
@@ -13,6 +13,11 @@ impl Router {
             return readable;
         }
         readable.min(self.peers().and_then(|peers| peers.format_finalized()).unwrap_or(automatic_max))
+    }
+
+    /// Whether all servers of this datacenter have the change feed.
+    pub(crate) fn has_feed(&self) -> bool {
+        !self.uses_upstream() && self.format_on_demand() >= FORMAT_OF_CHANGE_FEED
     }
 
     /// The newest format that a request may need. The leader activates it if the request is a write.

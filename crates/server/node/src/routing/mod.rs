@@ -6,6 +6,7 @@
 //! agent's requests may go to an `upstream` of a different kind instead, by the same rules.
 
 pub(crate) mod calls;
+mod deltas;
 mod formats;
 mod forward;
 pub(crate) mod link;
@@ -26,6 +27,7 @@ use quorate_protocol::{Body, Call, Freshness, ReadError, Refusal, Reply, Request
 use quorate_state::Format;
 use tokio::time::Instant;
 
+pub(crate) use self::deltas::lacks_feed;
 pub(crate) use self::forward::decode;
 pub(crate) use self::marks::Marks;
 pub use self::peers::{Fault, Peers};

@@ -12,17 +12,19 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared, WeakShared};
 use quorate_base::panics::OrAbort as _;
-use quorate_protocol::{Answered, Ask, Body, Caller, Consistency, Refusal, Request, Wait, Waiting};
+use quorate_protocol::{Answered, Ask, Caller, Consistency, Query, Refusal, Request, Wait, Waiting};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::Router;
+use super::deltas::Deltas;
+use crate::local::workers::Workers;
 
 /// How long a query waits at a server before it is asked again. Matches the longest wait allowed to clients.
 const WAIT_THERE: Duration = Duration::from_mins(10);
 
-/// How long a query at a Consul server outlasts the caller that sent it, so that it is not sent again for a moment.
-const UPSTREAM_WAIT_MARGIN: Duration = Duration::from_secs(1);
+/// By how much one of the waits here and at the server outlasts the other, so that no query is sent again for a moment.
+const WAIT_MARGIN: Duration = Duration::from_secs(1);
 
 /// The datacenter, the caller and its query. Waits are equal if they wait for the same change.
 type Key = (Box<str>, Caller, Ask);
@@ -39,7 +41,7 @@ pub(crate) struct SharedQueries {
     last: AtomicU64,
     /// Signals that all waits must end.
     ends: watch::Sender<()>,
-    send: Box<dyn Fn(Request) -> Waiting + Send + Sync>,
+    deltas: Arc<Deltas>,
 }
 
 /// A query in flight to a server.
@@ -66,19 +68,28 @@ impl Drop for Listed {
 }
 
 impl SharedQueries {
-    pub(crate) fn new(router: Arc<Router>, send: impl Fn(Request) -> Waiting + Send + Sync + 'static) -> Self {
+    pub(crate) fn new(
+        router: Arc<Router>,
+        workers: Arc<Workers>,
+        send: impl Fn(Request) -> Waiting + Send + Sync + 'static,
+    ) -> Self {
         Self {
-            router,
+            router: router.clone(),
             sent: Arc::default(),
             last: AtomicU64::new(0),
             ends: watch::Sender::new(()),
-            send: Box::new(send),
+            deltas: Arc::new(Deltas::new(router, workers, send)),
         }
     }
 
     /// Ends all waits. Each is answered with the current state.
     pub(crate) fn end_waits(&self) {
         self.ends.send_replace(());
+    }
+
+    /// Forgets the copies of lists that are no longer asked for.
+    pub(crate) fn sweep(&self) {
+        self.deltas.sweep();
     }
 
     /// The sequence number for a caller that arrives now.
@@ -97,10 +108,11 @@ impl SharedQueries {
         }
         let number = self.next();
         let listed = Listed { table: self.sent.clone(), key: key.clone(), number };
-        let reply = (self.send)(self.request(key, deadline));
+        let (datacenter, caller, ask) = self.request(key, deadline);
+        let deltas = self.deltas.clone();
         let answer = async move {
             let _listed = listed;
-            reply.await?.into_answered()
+            deltas.ask(datacenter, caller, ask).await
         };
         let answer = answer.boxed().shared();
         if let Some(weak) = answer.downgrade() {
@@ -109,15 +121,15 @@ impl SharedQueries {
         (number, answer)
     }
 
-    fn request(&self, key: &Key, deadline: Option<Instant>) -> Request {
+    fn request(&self, key: &Key, deadline: Option<Instant>) -> Key {
         let (datacenter, caller, mut ask) = key.clone();
         // An upstream server can't be told that nobody waits any more, so long waits would pile up there.
         if let (Some(wait), Some(deadline)) = (&mut ask.wait, deadline)
             && self.router.uses_upstream()
         {
-            wait.at_most = WAIT_THERE.min(deadline.saturating_duration_since(Instant::now()) + UPSTREAM_WAIT_MARGIN);
+            wait.at_most = WAIT_THERE.min(deadline.saturating_duration_since(Instant::now()) + WAIT_MARGIN);
         }
-        Request { datacenter, ..Request::by(caller, Body::Ask(ask)) }
+        (datacenter, caller, ask)
     }
 
     /// Waits for an answer that is newer than the one that the caller has seen, or until the wait times out. `ask` has
@@ -130,9 +142,12 @@ impl SharedQueries {
         wait: Wait,
     ) -> Result<Answered, Refusal> {
         let came = self.next();
-        let deadline = Instant::now() + wait.at_most;
+        // The server ends a subscriber's wait, because only its reply says how far the cursor has moved.
+        let is_subscription = matches!(ask.query, Query::Changes(_));
+        let (there, margin) = if is_subscription { (wait.at_most, WAIT_MARGIN) } else { (WAIT_THERE, Duration::ZERO) };
+        let deadline = Instant::now() + wait.at_most + margin;
         let mut ends = self.ends.subscribe();
-        let key = (datacenter, caller, Ask { wait: Some(Wait { at_most: WAIT_THERE, ..wait }), ..ask });
+        let key = (datacenter, caller, Ask { wait: Some(Wait { at_most: there, ..wait }), ..ask });
         let mut has_new_permissions = false;
         let news = loop {
             let (sent, answer) = self.join(&key, Some(deadline));
@@ -143,7 +158,7 @@ impl SharedQueries {
             };
             // If nothing changed, the server's wait timed out, not the caller's.
             has_new_permissions = answered.has_new_permissions;
-            if answered.answer.index != wait.seen || has_new_permissions {
+            if answered.answer.index != wait.seen || has_new_permissions || is_subscription {
                 break Some(answered).filter(|_| counts(&key, sent, came));
             }
         };

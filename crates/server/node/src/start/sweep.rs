@@ -22,6 +22,11 @@ async fn run(node: Weak<Node>, identities: Weak<Identities>) {
         sleep(INTERVAL).await;
         let Some(node) = node.upgrade() else { return };
         node.reads.templates.age();
+        node.reads.cache.age();
+        node.datacenters.queries.sweep();
+        if let Some(client) = node.role.client() {
+            client.queries.sweep();
+        }
         node.acl.sweep().await;
         if let Some(identities) = identities.upgrade() {
             identities.sweep();

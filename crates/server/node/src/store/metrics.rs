@@ -40,6 +40,10 @@ pub(crate) struct Metrics {
     pub(crate) parked_evaluated: Counter,
     /// How often a waiting request was woken by a change.
     pub(crate) parked_woken: Counter,
+    /// Batches of the change feed with whole lists.
+    pub(crate) feed_snapshots: Counter,
+    /// Batches of the change feed with changed rows only.
+    pub(crate) feed_deltas: Counter,
     /// Queries answered from the cache.
     pub(crate) answers_hit: Counter,
     /// Cacheable queries that missed the cache.
@@ -92,6 +96,8 @@ impl Metrics {
             watches: registry.gauge("quorate.watches.parked"),
             parked: registry.gauge("consul.rpc.queries_blocking"),
             parked_evaluated: registry.counter("quorate.http.parked.evaluated"),
+            feed_snapshots: registry.counter("quorate.feed.snapshots"),
+            feed_deltas: registry.counter("quorate.feed.deltas"),
             parked_woken: registry.counter("quorate.http.parked.woken"),
             answers_hit: registry.counter("quorate.http.answers.hit"),
             answers_missed: registry.counter("quorate.http.answers.miss"),

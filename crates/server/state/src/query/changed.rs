@@ -27,7 +27,7 @@ impl State {
     /// The keys with a prefix that were written or deleted after an index, each once, in no particular order. `None` if
     /// deletions may have been forgotten.
     pub fn keys_changed_after<'a>(&'a self, prefix: &'a Key, index: Index) -> Option<impl Iterator<Item = &'a Key>> {
-        (index >= self.header.reaped).then(|| self.keys.changed_after(prefix, index))
+        (index >= self.header.reaped.max(self.header.restored)).then(|| self.keys.changed_after(prefix, index))
     }
 
     /// The instances of a service that have changed after an index, by node and id. `None` if that is no longer known,
@@ -43,7 +43,7 @@ impl State {
         if self.last_change(&topic) <= index {
             return Some(Vec::new());
         }
-        let mut changes = self.journal.after(topic, index)?;
+        let mut changes = self.journal.after(topic, index).filter(|_| index >= self.header.restored)?;
         let mut changed = BTreeMap::new();
         for (node, service) in changes.by_ref().take(changes_max) {
             changed.entry(instance_order(&node.name, &service.id)).or_insert_with(|| ChangedInstance {

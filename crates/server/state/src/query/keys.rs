@@ -64,11 +64,6 @@ impl State {
         names
     }
 
-    /// The keys that were deleted after an index; `None` if some of them were forgotten.
-    pub fn keys_deleted_after(&self, index: Index) -> Option<impl Iterator<Item = &Key> + use<'_>> {
-        (index >= self.header.reaped).then(|| self.keys.tombstones_from(index.saturating_add(1)))
-    }
-
     /// How many keys there are.
     pub fn key_count(&self) -> usize {
         self.keys.count()

@@ -178,11 +178,6 @@ impl Keys {
         self.tombstones_by_index.keys().take_while(move |(index, _)| *index <= up_to)
     }
 
-    /// The tombstones from an index on, oldest first.
-    pub(crate) fn tombstones_from(&self, index: Index) -> impl Iterator<Item = &Key> + use<'_> {
-        self.tombstones_by_index.starting_at(&(index, Key::from(""))).map(|((_, key), ())| key)
-    }
-
     /// All tombstones.
     pub(crate) fn tombstones(&self) -> impl Iterator<Item = (&Key, &Index)> + use<'_> {
         self.tombstones.iter()

@@ -23,7 +23,7 @@ use quorate_base::account::{Account, Charge, NoRoom};
 use quorate_base::panics::OrAbort as _;
 use quorate_protocol::{Indexed, Refusal, TooManyWatches, Wait};
 use quorate_state::Index;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use super::unchanged::Unchanged;
@@ -39,6 +39,8 @@ pub(crate) struct Parked {
     waiters_max: usize,
     waiters: Arc<AtomicUsize>,
     entries: Mutex<HashMap<Asked, Arc<Entry>>>,
+    /// Ends the waits of subscribers, which have no entries.
+    nudges: watch::Sender<()>,
 }
 
 /// A query that somebody waits for, or did a moment ago.
@@ -95,7 +97,13 @@ pub(crate) enum Ended {
 
 impl Parked {
     pub(crate) fn new(waiters_max: usize, account: Arc<Account>) -> Self {
-        Self { account, waiters_max, waiters: Arc::default(), entries: Mutex::default() }
+        Self {
+            account,
+            waiters_max,
+            waiters: Arc::default(),
+            entries: Mutex::default(),
+            nudges: watch::Sender::new(()),
+        }
     }
 
     /// Charges a client for following a query on its behalf.
@@ -118,6 +126,12 @@ impl Parked {
         for entry in self.lock().values() {
             entry.nudge();
         }
+        self.nudges.send_replace(());
+    }
+
+    /// Changes with the next call of [`nudge_all`](Self::nudge_all).
+    pub(crate) fn nudges(&self) -> watch::Receiver<()> {
+        self.nudges.subscribe()
     }
 
     /// Takes a place among all waiting requests for this client, if there is one left.

@@ -15,6 +15,8 @@ use crate::query::{Answer, Indexed, Query};
 
 /// More changes than this are evaluated on another thread. These take about a millisecond.
 const LONG_CHANGES: usize = 128;
+/// Evaluating this many instances takes only microseconds.
+const FEW_INSTANCES: usize = 16;
 
 /// The rows of a list that have changed, in order.
 #[derive(Default)]
@@ -40,6 +42,13 @@ impl Evaluator {
             }
         }
         self.evaluate(state, site, permissions)
+    }
+
+    /// Whether an [update](Self::update) is enough cheaper than an evaluation to keep the last answer for it. Listing
+    /// keys is as fast as copying them.
+    pub fn is_worth_updating(&self, state: &State) -> bool {
+        let Some(Source::Instances { reach, service, .. }) = self.query.source() else { return false };
+        state.instances_of(reach, service).nth(FEW_INSTANCES).is_some()
     }
 
     /// Estimates whether an [update](Self::update) takes a long time.

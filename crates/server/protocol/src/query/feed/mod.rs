@@ -18,6 +18,7 @@ pub(crate) use self::cursor::Provenance;
 pub use self::cursor::{BadCursor, Cursor};
 pub use self::patch::{Patch, RowId};
 use super::{NodeMeta, Query, Tags};
+use crate::error::Refusal;
 
 /// The most lists in one subscription. Each is looked at whenever any of them changes.
 pub const LISTS_MAX: usize = 1_024;
@@ -71,6 +72,16 @@ impl Query {
         self.source().is_some()
     }
 
+    /// The cursor of a subscription, if this is one that has had its snapshot.
+    pub fn cursor(&self) -> Option<Cursor> {
+        if let Self::Changes(subscription) = self { subscription.cursor } else { None }
+    }
+
+    /// The query for the changes to this list after a cursor, or for its snapshot. `None` if this is no list.
+    pub fn changes_after(&self, cursor: Option<Cursor>) -> Option<Self> {
+        self.is_list().then(|| Self::Changes(Box::new(Subscription { lists: vec![self.clone()], cursor })))
+    }
+
     pub(super) fn source(&self) -> Option<Source<'_>> {
         let (reach, service, tags, meta) = match self {
             Self::Keys(prefix) => return Some(Source::Keys(prefix)),
@@ -119,6 +130,11 @@ impl Subscription {
 }
 
 impl Batch {
+    /// The patch of a subscription to a single list.
+    pub fn only_patch(&self) -> Result<&Patch, Refusal> {
+        if let [patch] = &self.patches[..] { Ok(patch) } else { Err(Refusal::wrong_reply()) }
+    }
+
     /// Whether the subscriber's rows stay as they are.
     pub fn is_empty(&self) -> bool {
         !self.is_snapshot && self.patches.iter().all(Patch::is_empty)

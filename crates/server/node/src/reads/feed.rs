@@ -1,0 +1,153 @@
+//! The change feed on a server. docs/internals/change-feed.md has the design.
+//!
+//! A subscriber that waits is a watch and a cursor. It shares nothing with others, and nothing is queued for it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_protocol::feed::Batch;
+use quorate_protocol::{
+    Answer, Answered, Ask, Consistency, Freshness, Indexed, Query, Refusal, Reply, Request, Served,
+};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until};
+
+use super::asked::{Asked, Evaluated};
+use super::blocking::{Ended, while_fresh};
+use super::{Reads, evaluation};
+use crate::routing::LeaderWait;
+use crate::store::watch::Watch;
+
+/// Answers a [`Query::Changes`].
+pub(super) async fn ask(
+    reads: &Arc<Reads>,
+    request: &Request,
+    ask: &Ask,
+    leader_wait: LeaderWait,
+) -> Result<Served, Refusal> {
+    let consistency = ask.consistency;
+    let cursor = ask.query.cursor();
+    // A subscriber never goes back in time. If it is ahead of the leader, too, it comes from a different cluster.
+    let is_ahead = cursor.is_some_and(|cursor| cursor.is_ahead_of(&reads.store.published()));
+    let needed = if is_ahead && consistency != Consistency::Consistent { Consistency::Default } else { consistency };
+    let freshness = reads.role.ready(needed, leader_wait).await?;
+    let asked = reads.asked(&request.caller, ask.query.clone()).await?;
+    let Some(wait) = ask.wait.filter(|_| cursor.is_some()) else {
+        return Ok(Served::Now(answer(reads, asked, freshness).await));
+    };
+    let deadline = Instant::now() + while_fresh(wait, consistency, freshness).at_most;
+    let permit = reads.parked.take_permit(request.client)?;
+    let evaluated = evaluation::ready(reads, asked).await?;
+    let charge = reads.parked.charge(request.client, &evaluated)?;
+    let mut subscriber = Box::new(Subscriber {
+        reads: reads.clone(),
+        // The watch comes first. Any later change is then either seen by an evaluation or wakes the watch.
+        watch: reads.store.watch(&evaluated.asked.topics(&reads.store.published()))?,
+        nudges: reads.parked.nudges(),
+        evaluated,
+        filtered: BTreeMap::new(),
+    });
+    Ok(Served::Later(Box::pin(async move {
+        let _held = (permit, charge);
+        let ended = subscriber.wait(deadline).await?;
+        // Boxed, so that this future takes no memory during the long wait.
+        Box::pin(subscriber.reply(ended, consistency, leader_wait)).await
+    })))
+}
+
+/// Answers without waiting. A cached snapshot gets a new cursor, because its own may be too old to continue at.
+async fn answer(reads: &Arc<Reads>, asked: Asked, freshness: Freshness) -> Result<Reply, Refusal> {
+    let state = reads.store.snapshot();
+    let mut answered = reads.answer(asked, freshness).await?.into_answered()?;
+    if answered.is_cached && !answered.content().batch()?.cursor.is_ahead_of(&state) {
+        answered = edited(reads, answered, |batch| batch.cursor = batch.cursor.moved_to(&state))?;
+    }
+    counted(reads, answered)
+}
+
+struct Subscriber {
+    reads: Arc<Reads>,
+    /// Its cursor moves past the changes that the subscriber doesn't get, so each is looked at once.
+    evaluated: Evaluated,
+    watch: Watch,
+    nudges: watch::Receiver<()>,
+    /// What the skipped batches said about hidden rows, by the position of the list.
+    filtered: BTreeMap<usize, bool>,
+}
+
+impl Subscriber {
+    async fn wait(&mut self, deadline: Instant) -> Result<Ended, Refusal> {
+        loop {
+            if let Some(ended) = Box::pin(self.evaluate()).await? {
+                return Ok(ended);
+            }
+            tokio::select! {
+                biased;
+                () = sleep_until(deadline) => return Ok(Ended::Nothing),
+                _ = self.nudges.changed() => return Ok(Ended::Nothing),
+                _ = self.watch.changed() => {}
+            }
+        }
+    }
+
+    /// `None` if the wait goes on.
+    async fn evaluate(&mut self) -> Result<Option<Ended>, Refusal> {
+        if !self.reads.acl.has_same_permissions(&self.evaluated.asked.permissions).await {
+            return Ok(Some(Ended::Nothing));
+        }
+        let (_, answer) = evaluation::answer(&self.reads, &self.evaluated).await?;
+        let batch = answer.answer.batch()?;
+        if !batch.is_empty() {
+            return Ok(Some(Ended::News(answer)));
+        }
+        self.skip(batch);
+        Ok(None)
+    }
+
+    fn skip(&mut self, batch: &Batch) {
+        // Only a running evaluation shares the evaluator.
+        let Some(evaluator) = Arc::get_mut(&mut self.evaluated.evaluator) else { return };
+        for query in [&mut evaluator.query, &mut self.evaluated.asked.query] {
+            if let Query::Changes(subscription) = query {
+                subscription.cursor = Some(batch.cursor);
+            }
+        }
+        let patches = batch.patches.iter().enumerate();
+        self.filtered.extend(patches.filter_map(|(position, patch)| Some((position, patch.is_filtered?))));
+    }
+
+    async fn reply(
+        self: Box<Self>,
+        ended: Ended,
+        consistency: Consistency,
+        wait: LeaderWait,
+    ) -> Result<Reply, Refusal> {
+        let Self { reads, evaluated, filtered, .. } = *self;
+        let reply = reads.answer_after_wait(evaluated.asked, consistency, 0, ended, wait).await?;
+        let mut answered = reply.into_answered()?;
+        if !filtered.is_empty() {
+            answered = edited(&reads, answered, |batch| {
+                for (position, patch) in batch.patches.iter_mut().enumerate() {
+                    patch.is_filtered = patch.is_filtered.or(filtered.get(&position).copied());
+                }
+            })?;
+        }
+        counted(&reads, answered)
+    }
+}
+
+/// An answer with a changed copy of its batch. The written rows are shared.
+fn edited(reads: &Reads, answered: Answered, edit: impl FnOnce(&mut Batch)) -> Result<Answered, Refusal> {
+    let mut batch = Box::new(answered.content().batch()?.clone());
+    edit(&mut batch);
+    let answer = Indexed::new(answered.answer.index, Answer::Changes(batch)).counted(reads.workers.account());
+    Ok(Answered { answer: answer.into(), ..answered })
+}
+
+fn counted(reads: &Reads, answered: Answered) -> Result<Reply, Refusal> {
+    match answered.content().batch()?.is_snapshot {
+        true => reads.store.metrics.feed_snapshots.increment(),
+        false => reads.store.metrics.feed_deltas.increment(),
+    }
+    Ok(Reply::Answered(Answered { is_shared: false, ..answered }))
+}
