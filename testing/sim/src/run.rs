@@ -6,8 +6,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use quorate_node::Handle;
-use quorate_protocol::Role;
-use quorate_state::{CheckStatus, FORMAT_NEWEST, MEMBERSHIP_CHECK, State};
+use quorate_protocol::{FORMAT_AUTOMATIC_MAX, Role};
+use quorate_state::{CheckStatus, MEMBERSHIP_CHECK, State};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -341,7 +341,7 @@ impl Run {
     }
 
     /// Whether leaders have done their duties: no server has an unfinished restore or a session that nobody renews, all
-    /// use the newest format, and the catalog says that all nodes are alive.
+    /// use the last automatic format, and the catalog says that all nodes are alive.
     fn is_tidy(&self) -> bool {
         let mut states = self.cluster.servers().filter_map(|server| Some(server.node()?.inside(u64::MAX)?.state));
         let is_alive = |state: &State, machine: &Machine| {
@@ -350,7 +350,7 @@ impl Run {
         states.all(|state| {
             state.restore_under_way().is_none()
                 && state.sessions().all(|session| session.ttl_ms == 0)
-                && state.format() == FORMAT_NEWEST
+                && state.format() == FORMAT_AUTOMATIC_MAX
                 && self.cluster.machines.iter().all(|machine| is_alive(&state, machine))
         })
     }

@@ -518,7 +518,7 @@ async fn a_client_agent_cannot_propose_internal_commands_while_acls_are_off() {
     let world = World::start().await;
     let leader = world.leader();
     for operation in [
-        Operation::ActivateFormat(FORMAT_NEWEST),
+        Operation::ActivateFormat(FORMAT_AUTOMATIC_MAX),
         Operation::Reap(u64::MAX),
         Operation::AdvanceIndex,
         Operation::Txn(Vec::new()),
