@@ -166,6 +166,9 @@ def an_upgrade_is_undone(stage: Stage, release: Release) -> str:
         expect(not list(server.data.glob("raft/*.snapshot")), "no snapshot is from the old release")
     while not all(list(server.data.glob("raft/*.snapshot")) for server in servers):
         until("a large value is written", lambda: client.put("kv/filler", bytes(500_000)))
+    # Format 13 only adds messages, so not even this closes the way back.
+    finalized = upgrade_command(client, "finalize")
+    expect(finalized.startswith("Nothing to finalize"), "there is nothing to finalize", finalized)
     for node in stage.nodes:
         status = upgrade_command(node, "status")
         expect(status.startswith("Format 12 is active."), f"{node.node} says that the old format is active", status)

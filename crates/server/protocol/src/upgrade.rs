@@ -3,7 +3,7 @@
 //! A server can't go back to a release that doesn't read the active format. So a format after [`FORMAT_AUTOMATIC_MAX`]
 //! waits until an operator finalizes the upgrade, or a client writes something that needs it.
 
-use quorate_state::{FORMAT_NEWEST, Format};
+use quorate_state::{FORMAT_NEWEST, FORMAT_OF_CHANGE_FEED, Format};
 
 /// The last format that is activated as soon as all servers read it. It never grows: releases up to 090f572 did that
 /// with all their formats, and what they offer must need no manual step.
@@ -25,6 +25,12 @@ const NEEDED_FOR: [&str; FORMAT_NEWEST as usize - 1] = [
     "nothing: the change feed works as soon as all servers read it",
 ];
 
+/// The newest format up to this one that is worth activating. That of the change feed only adds requests, which are
+/// sent on demand. Activating it would do nothing but keep older releases out.
+pub(crate) fn worth_activating(format: Format) -> Format {
+    if format == FORMAT_OF_CHANGE_FEED { format - 1 } else { format }
+}
+
 /// The formats of a datacenter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Upgrade {
@@ -40,7 +46,7 @@ pub struct Upgrade {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum UpgradeStage {
-    /// No server reads a newer format than the active one.
+    /// No server reads a newer format that is worth activating.
     Complete,
     /// Some servers read a newer format, but not all are known to.
     Mixed,
@@ -51,9 +57,9 @@ pub enum UpgradeStage {
 }
 
 impl Upgrade {
-    /// The newest format that any server reads.
+    /// The format that is active once the upgrade is complete.
     pub fn newest(&self) -> Format {
-        self.servers.iter().filter_map(|(_, format)| *format).fold(self.active, Format::max)
+        self.servers.iter().filter_map(|(_, format)| *format).map(worth_activating).fold(self.active, Format::max)
     }
 
     /// The servers that are not known to read the newest format.
@@ -94,13 +100,22 @@ mod tests {
         for (active, formats, stage) in [
             (12, [Some(12), None], UpgradeStage::Complete),
             (6, [Some(12), Some(6)], UpgradeStage::Mixed),
-            (12, [Some(13), None], UpgradeStage::Mixed),
+            (12, [Some(14), None], UpgradeStage::Mixed),
             (6, [Some(12), Some(12)], UpgradeStage::Activating),
-            (12, [Some(13), Some(13)], UpgradeStage::Pending),
-            (13, [Some(13), Some(13)], UpgradeStage::Complete),
+            (12, [Some(14), Some(14)], UpgradeStage::Pending),
+            (14, [Some(14), Some(14)], UpgradeStage::Complete),
         ] {
             assert_eq!(upgrade(active, formats).stage(), stage, "{active} with {formats:?}");
         }
+    }
+
+    #[test]
+    fn the_format_of_the_change_feed_leaves_nothing_to_finalize() {
+        for formats in [[Some(13), Some(13)], [Some(13), Some(12)], [Some(13), None]] {
+            let upgrade = upgrade(12, formats);
+            assert_eq!((upgrade.stage(), upgrade.newest(), upgrade.waiting().count()), (UpgradeStage::Complete, 12, 0));
+        }
+        assert_eq!(upgrade(6, [Some(13); 2]).stage(), UpgradeStage::Activating);
     }
 
     #[test]

@@ -22,6 +22,7 @@ use crate::codec::{FORMAT_NEWEST, Format, known};
 use crate::error::Refusal;
 use crate::query::Query;
 use crate::request::{Reply, Request};
+use crate::upgrade::worth_activating;
 
 /// The version of everything in a message except its values. There is only one so far.
 const MESSAGE_VERSION: u8 = 1;
@@ -55,6 +56,15 @@ impl From<Unsendable> for Refusal {
 /// Encodes a request for a server that knows this format.
 pub fn encode_request(request: &Request, format: Format) -> Result<Bytes, Unsendable> {
     encode(format, |out| request.put(out))
+}
+
+/// Encodes a request for a server that has said that it reads formats up to `newest`. It may have gone back to an older
+/// release since, so a format that never becomes active is used only if the request needs it.
+pub fn encode_request_up_to(request: &Request, newest: Format) -> Result<Bytes, Unsendable> {
+    match encode_request(request, worth_activating(newest)) {
+        Err(Unsendable::NeedsNewerFormat(_)) => encode_request(request, newest),
+        encoded => encoded,
+    }
 }
 
 /// Decodes a request. Also returns the format for its reply.
