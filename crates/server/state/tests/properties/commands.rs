@@ -42,7 +42,7 @@ pub(crate) fn lively() -> impl Strategy<Value = Vec<Command>> {
 }
 
 /// Two nodes, each with a service, a check, and a session that depends on the check and holds a lock.
-fn prologue() -> Vec<Command> {
+pub(crate) fn prologue() -> Vec<Command> {
     let mut operations = Vec::new();
     for (number, node, key) in [(1, "n1", "a"), (2, "n2", "a/b")] {
         let check = Check {
@@ -129,6 +129,32 @@ pub(crate) fn on_mesh() -> impl Strategy<Value = Vec<Command>> {
         2 => ca.prop_map(|ca| Operation::SetServiceCa(ca.into())),
     ];
     prop::collection::vec(at_times(operation), 1..crate::properties::COMMANDS_MAX)
+}
+
+/// Operations that often change a prefix or a service, also several times in one transaction.
+pub(crate) fn on_lists() -> BoxedStrategy<Operation> {
+    let verb = || prop_oneof![3 => Just(CatalogVerb::Set), 1 => Just(CatalogVerb::Delete)];
+    let home = || name(&NODES[..3]);
+    let step = prop_oneof![
+        (verb(), home(), name(&NODE_IDS[..4]), name(&["a", "b"])).prop_map(|(verb, name, id, rack)| {
+            let meta = [("rack".to_owned(), rack)].into();
+            TxnOperation::Node(verb, Box::new(Node { id, name, meta, address: "10.0.0.1".into(), ..Node::default() }))
+        }),
+        (verb(), home(), service())
+            .prop_map(|(verb, node, service)| TxnOperation::Service(verb, Box::new(Service { node, ..service }))),
+        (verb(), home(), check())
+            .prop_map(|(verb, node, check)| TxnOperation::Check(verb, Box::new(Check { node, ..check }))),
+    ];
+    let without_checks = registration().prop_map(|it| Registration { checks: Vec::new(), ..it });
+    prop_oneof![
+        8 => lively_operation().boxed(),
+        8 => key_operation().prop_map(Operation::Key),
+        8 => without_checks.prop_map(|registration| Operation::Register(Box::new(registration))).boxed(),
+        16 => prop::collection::vec(step, 1..4).prop_map(Operation::Txn),
+        1 => index().prop_map(Operation::Reap),
+        1 => Just(Operation::ActivateFormat(FORMAT_OF_MESH)),
+    ]
+    .boxed()
 }
 
 /// The clock advances, stands still or, with a new leader, goes back.

@@ -244,7 +244,7 @@ fn only_reads(operation: &TxnOperation) -> bool {
     }
 }
 
-fn rebuilt(state: &State) -> State {
+pub(crate) fn rebuilt(state: &State) -> State {
     let mut builder = State::from_records();
     state.records().for_each(|record: Record| builder.push(record));
     builder.finish()

@@ -5,6 +5,7 @@
 
 mod acl;
 mod commands;
+mod feed;
 mod laws;
 mod model;
 mod queries;
