@@ -75,6 +75,8 @@ impl State {
         let Some(node) = self.node(name).cloned() else { return };
         touch_node(&node.name, effects);
         touch_all_asked_about(&node.name, effects);
+        // The journal needs this version of the node, even if the same command goes on to write others.
+        effects.touch_services_on(&node, Aspect::Registration);
         let services: Vec<Arc<Service>> = self.services_on(name).cloned().collect();
         for service in services {
             self.remove_service(name, &service.id, effects);

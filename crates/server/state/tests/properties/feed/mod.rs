@@ -9,7 +9,7 @@ use std::cell::Cell;
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
 use quorate_protocol::Site;
-use quorate_state::{FORMAT_FIRST, FORMAT_OF_MESH, Format};
+use quorate_state::{CatalogVerb, FORMAT_FIRST, FORMAT_OF_MESH, Format, Node, Operation, TxnOperation};
 
 use self::history::{Cluster, Step};
 use self::subscriber::{Sent, Subscriber};
@@ -49,4 +49,19 @@ fn copies_that_follow_the_feed_equal_a_fresh_evaluation() {
     });
     outcome.unwrap_or_else(|failure| panic!("{failure}"));
     assert!(deltas.get() > snapshots.get(), "only {} deltas for {} snapshots", deltas.get(), snapshots.get());
+}
+
+/// The subscribers may read `n1`, but not `N1`.
+#[test]
+fn instances_are_removed_if_one_transaction_deletes_recreates_and_changes_their_node() {
+    let step = |verb, address: &str| {
+        TxnOperation::Node(verb, Box::new(Node { name: "N1".into(), address: address.into(), ..Node::default() }))
+    };
+    let txn = vec![
+        step(CatalogVerb::Delete, "10.0.0.1"),
+        step(CatalogVerb::Set, "10.0.0.2"),
+        step(CatalogVerb::Set, "10.0.0.3"),
+    ];
+    let sent = play(FORMAT_OF_MESH, 1, vec![(Step::Apply(0, Box::new(Operation::Txn(txn))), 0)]);
+    assert!(matches!(sent[1], Sent::Delta));
 }
