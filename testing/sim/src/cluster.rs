@@ -9,7 +9,7 @@ use quorate_base::MemoryNetwork;
 use quorate_base::memory_network::Weather;
 use quorate_node::{Handle, LogWriter, start_cluster};
 use quorate_protocol::NodeId;
-use quorate_state::FORMAT_NEWEST;
+use quorate_state::{FORMAT_NEWEST, FORMAT_OF_CHANGE_FEED};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
@@ -22,6 +22,8 @@ use crate::settings;
 const SERVERS_MAX: usize = 5;
 /// How long a node that stops gracefully waits for others.
 const GRACE: Duration = Duration::from_secs(5);
+/// Where releases are mixed, one in this many starts is of the older one. Most of the time all servers have the feed.
+const OLDER_RELEASE_EVERY: u64 = 8;
 
 /// A cluster.
 pub struct Cluster {
@@ -29,10 +31,12 @@ pub struct Cluster {
     started: Instant,
     /// How many servers form it. More may join them later.
     pub(crate) initial_servers: usize,
-    /// Whether its nodes enforce ACLs. All of them run the newest program then, since older ones can't.
+    /// Whether its nodes enforce ACLs. None of them runs the first release then, since that can't.
     pub(crate) has_acls: bool,
     /// How long its nodes trust what they know about a token.
     pub(crate) acl_ttl: Duration,
+    /// Whether each start picks this release or the last one without the change feed, so that nodes also go back.
+    pub(crate) mixes_releases: bool,
     /// Whether no server writes its log on its own task.
     pub(crate) offloads_all_logs: bool,
     /// When a fault last began or ended, except for frozen machines.
@@ -61,6 +65,7 @@ impl Cluster {
             initial_servers,
             has_acls: false,
             acl_ttl: settings::ACL_TTL,
+            mixes_releases: false,
             offloads_all_logs: false,
             disturbed: Instant::now(),
             weather: Weather::FAIR,
@@ -101,8 +106,12 @@ impl Cluster {
         machine.starts += 1;
         let seed = self.seed.wrapping_mul(31) ^ (position as u64) << 32 ^ machine.starts;
         let life = Life::new(seed, &machine.disk, &self.network, machine.address, self.started);
-        // Some get the newer program, either at first or at a restart.
-        if life.host.random.number().is_multiple_of(2) || self.has_acls {
+        let lot = life.host.random.number();
+        if self.mixes_releases {
+            let is_older = lot.is_multiple_of(OLDER_RELEASE_EVERY);
+            machine.format_newest = if is_older { FORMAT_OF_CHANGE_FEED - 1 } else { FORMAT_NEWEST };
+        } else if lot.is_multiple_of(2) || self.has_acls {
+            // Some get the newer program, either at first or at a restart.
             machine.format_newest = FORMAT_NEWEST;
         }
         let mut config = quorate_node::Config {
@@ -213,6 +222,7 @@ impl Cluster {
 
     /// Restarts the nodes that still have the older program with the newer one, one after the other.
     pub async fn upgrade(&mut self) -> Result<(), String> {
+        self.mixes_releases = false;
         for position in 0..self.machines.len() {
             if self.machines[position].format_newest < FORMAT_NEWEST {
                 self.lose_power(position).await;

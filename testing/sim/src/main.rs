@@ -43,6 +43,9 @@ struct Arguments {
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "intact")]
     #[arg(conflicts_with_all = ["sabotage", "only", "failover", "datacenters"])]
     migration: Option<migration::Variant>,
+    /// Runs clients of the change feed instead of the usual ones, with restores and two releases.
+    #[arg(long, conflicts_with_all = ["failover", "datacenters", "migration"])]
+    feed: bool,
     /// Checks only this property.
     #[arg(long)]
     only: Option<String>,
@@ -63,6 +66,7 @@ impl Arguments {
         options.extend(self.failover.map(|variant| option("failover", variant)));
         options.extend(self.datacenters.map(|variant| option("datacenters", variant)));
         options.extend(self.migration.map(|variant| option("migration", variant)));
+        options.extend(self.feed.then(|| "--feed".to_owned()));
         options.extend(self.only.iter().map(|only| format!("--only={only}")));
         Simulator { package: env!("CARGO_PKG_NAME"), options, replay_options: &[] }
     }
@@ -107,6 +111,7 @@ fn run_here(arguments: &Arguments) -> ExitCode {
         servers: arguments.servers as usize,
         seconds: arguments.seconds,
         sabotage: arguments.sabotage,
+        is_about_feed: arguments.feed,
         only: arguments.only.clone(),
     };
     let run = arguments.simulator().run(seed);

@@ -33,6 +33,8 @@ pub struct Plan {
     pub seconds: u64,
     /// A way in which to break the cluster on purpose.
     pub sabotage: Option<Sabotage>,
+    /// Whether the clients are those of the change feed. Their restores would undo what the usual ones count on.
+    pub is_about_feed: bool,
     /// The only property to check; `None` for all.
     pub only: Option<String>,
 }
@@ -67,6 +69,10 @@ pub struct Violation {
 const RECOVERY: Duration = Duration::from_secs(60);
 /// How long leaders may take to do their duties. Abandoned restores have to wait longest.
 const TIDYING: Duration = Duration::from_secs(150);
+/// How long watchers may take to find a server and get an answer.
+const WATCHERS_CATCH_UP: Duration = Duration::from_secs(2);
+/// How long the feed's readers may take for that. Client agents back off before they follow a service again.
+const FEED_CATCHES_UP: Duration = Duration::from_secs(10);
 /// How long a server may take to notice a fault from before the repair.
 const FAULTS_NOTICED: Duration = Duration::from_millis(100);
 /// One in this many runs begins with a sequence of faults that is too long for the nemesis to hit by chance.
@@ -106,7 +112,7 @@ pub async fn run(plan: Plan) -> Result<Summary, Violation> {
     let mut run = Run::new(plan);
     run.cluster.begin().await.map_err(|what| violation("start", what))?;
     run.directory.update(&run.cluster);
-    let mut writers = run.spawn_clients();
+    let mut writers = if run.plan.is_about_feed { run.spawn_feed_clients().await? } else { run.spawn_clients() };
     if run.plan.servers >= 3 && run.plan.seed % SCRIPTED_EVERY == SCRIPTED_EVERY - 1 {
         run.cut_off_minorities_in_turn().await?;
     }
@@ -137,7 +143,9 @@ impl Run {
         let mut cluster = Cluster::new(plan.seed, plan.servers, CLIENT_AGENTS);
         cluster.has_acls =
             plan.sabotage.map_or(plan.seed.is_multiple_of(3), |sabotage| sabotage == Sabotage::OldRights);
-        cluster.offloads_all_logs = plan.sabotage.is_none() && plan.seed % SCRIPTED_EVERY == SCRIPTED_DISKS;
+        cluster.offloads_all_logs =
+            plan.sabotage.is_none() && !plan.is_about_feed && plan.seed % SCRIPTED_EVERY == SCRIPTED_DISKS;
+        cluster.mixes_releases = plan.is_about_feed;
         if let Some(sabotage) = plan.sabotage {
             sabotage.begin(&mut cluster);
         }
@@ -191,6 +199,20 @@ impl Run {
             tokio::spawn(clients::watch(client as u64, (*prefix).to_owned(), self.router()));
         }
         writers
+    }
+
+    /// Starts the clients of the change feed, and returns the ones that end when asked to, once the lists are filled.
+    async fn spawn_feed_clients(&mut self) -> Result<JoinSet<()>, Violation> {
+        let options = clients::feed::Options {
+            has_acls: self.cluster.has_acls,
+            loses_removals: self.plan.sabotage == Some(Sabotage::LostRemovals),
+        };
+        let mut writers = JoinSet::new();
+        writers.spawn(clients::feed::run(options, self.router()));
+        writers.spawn(clients::probe(self.router()));
+        self.wait_until(RECOVERY, |run| run.accounts.has_feed(), "the lists can't be filled").await?;
+        writers.spawn(clients::interfere(self.router()));
+        Ok(writers)
     }
 
     /// Cuts a minority of followers off. The moment they are back, it does the same to the leader's minority.
@@ -294,7 +316,8 @@ impl Run {
         self.wait_until(RECOVERY, Self::agrees, "the servers don't agree").await?;
         // Watchers look for a server from time to time, and need an answer from it. A restore would show them what they
         // have missed.
-        sleep(Duration::from_secs(2)).await;
+        let catch_up = if self.plan.is_about_feed { FEED_CATCHES_UP } else { WATCHERS_CATCH_UP };
+        sleep(catch_up).await;
         self.check(true)?;
         let restored = timeout(TIDYING, clients::restore_everything(self.router())).await;
         restored.map_err(|_| violation("recovery", "nothing can be restored although all faults were repaired"))?;
@@ -303,7 +326,7 @@ impl Run {
         read.map_err(|_| violation("recovery", "reads are not answered although all faults were repaired"))?;
         self.wait_until(RECOVERY, Self::agrees, "the servers don't agree").await?;
         self.wait_until(TIDYING, Self::is_tidy, "leaders don't do their duties").await?;
-        sleep(Duration::from_secs(2)).await;
+        sleep(catch_up).await;
         self.check(true)
     }
 

@@ -33,13 +33,15 @@ pub enum Sabotage {
     ShortSessions,
     /// Client agents trust their cache of tokens for much longer than the TTL.
     OldRights,
+    /// Subscribers miss the removals in their patches. This needs `--feed`.
+    LostRemovals,
 }
 
 /// How many times longer an election takes when servers are too patient.
 const SLOWDOWN: u64 = 14;
 
 impl Sabotage {
-    /// Breaks a cluster that has not started yet. Two of the ways are up to the clients.
+    /// Breaks a cluster that has not started yet. Three of the ways are up to the clients.
     pub fn begin(self, cluster: &mut Cluster) {
         match self {
             Self::LyingDisks => cluster.servers().for_each(|server| server.disk.ignore_syncs()),

@@ -46,6 +46,23 @@ fn a_late_heartbeat_does_not_revive_a_deleted_token() {
     assert!(output.status.success(), "{}", text(&output));
 }
 
+/// Seeds 3 and 6 have ACLs.
+#[test]
+fn the_change_feed_keeps_all_properties() {
+    let output = simulate(&["--feed", "--seed=3", "--runs=4"]);
+    assert!(output.status.success(), "{}", text(&output));
+}
+
+/// Snapshots have no removals, so this also shows that subscribers get deltas.
+#[test]
+fn patches_without_their_removals_are_noticed() {
+    let is_noticed = |seed: u64| {
+        let output = text(&simulate(&["--feed", "--sabotage=lost-removals", &format!("--seed={seed}")]));
+        output.contains("feed violated") && output.contains("has a wrong copy")
+    };
+    assert!(seeds_from(1).any(is_noticed), "feed did not notice lost-removals");
+}
+
 #[test]
 fn failover_keeps_all_properties() {
     let output = simulate(&["--failover", "--seed=1", "--runs=4"]);

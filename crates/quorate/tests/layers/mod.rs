@@ -188,6 +188,7 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "sim",
         &[
+            "acl",
             "archive",
             "base",
             "consensus",
@@ -196,6 +197,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "gossip",
             "harness",
             "linearizability",
+            "mesh",
             "migration",
             "node",
             "peer",

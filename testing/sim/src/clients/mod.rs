@@ -3,6 +3,7 @@
 //! is cut off.
 
 mod delays;
+pub mod feed;
 mod home;
 mod journal;
 mod locks;
@@ -55,6 +56,8 @@ struct Inner {
     holds: Vec<Hold>,
     delays: Vec<DelayedAttempt>,
     last_seen: BTreeMap<(u64, String), Watched>,
+    /// `None` until the readers of the change feed start.
+    feed: Option<feed::Readings>,
     calls: Vec<Call>,
     lock_calls: Vec<Option<LockOperation>>,
     /// The largest index that each reader has got.

@@ -1,4 +1,4 @@
-//! Restores: interrupted ones, which must never become visible or leave anything behind, and a complete one.
+//! Restores: interrupted ones, which must never become visible or leave anything behind, and complete ones.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -40,6 +40,29 @@ async fn interrupt_one(node: Handle, mut random: fastrand::Rng) -> Option<()> {
     }
     sleep(Duration::from_millis(random.u64(..1_000))).await;
     Some(())
+}
+
+/// Takes the cluster back by a moment, again and again, until asked to stop.
+pub(super) async fn rewind(mut router: Router) {
+    while !router.accounts.stopped() {
+        router.pause(PAUSE_MS_MAX).await;
+        if let Some(node) = router.pick() {
+            let _ = timeout(TIMEOUT, node.run(rewind_once(node.handle.clone()))).await;
+        }
+    }
+}
+
+async fn rewind_once(node: Handle) -> Option<()> {
+    let archive = save(&node, Consistency::Consistent).await?;
+    // Others write meanwhile.
+    sleep(Duration::from_secs(1)).await;
+    restore(&node, &archive).await
+}
+
+async fn restore(node: &Handle, archive: &[u8]) -> Option<()> {
+    let mut restore = noted(quorate_node::Restore::begin(node, "", management(), None))?;
+    noted(restore.feed(archive).await)?;
+    noted(restore.finish().await).map(drop)
 }
 
 /// Saves everything and restores it, trying until that has worked.
@@ -102,9 +125,7 @@ async fn undo(node: Handle) -> Option<Restored> {
     }
     let later = new_token(&node).await?;
     noted(node.propose(change(KeyVerb::Set(KeyValue { value: Box::default(), flags: 0 }))).await)?;
-    let mut restore = noted(quorate_node::Restore::begin(&node, "", management(), None))?;
-    noted(restore.feed(&archive).await)?;
-    noted(restore.finish().await)?;
+    restore(&node, &archive).await?;
     Some(saved.zip(later).map(|(saved, later)| [saved, later].map(|token| Caller::with_token(&token.secret.exposed))))
 }
 

@@ -74,7 +74,7 @@ async fn live(name: String, router: &mut Router) -> Option<()> {
 }
 
 /// The entry that a change wrote; `None` if the change was not acknowledged.
-async fn change(router: &mut Router, request: AclRequest) -> Option<Option<AclEntry>> {
+pub(super) async fn change(router: &mut Router, request: AclRequest) -> Option<Option<AclEntry>> {
     let node = router.pick()?;
     match timeout(TIMEOUT, serve_by(&node, management(), Body::Acl(request))).await.ok()?? {
         Ok(Reply::Acl(entry)) => Some(entry),

@@ -7,6 +7,7 @@ mod acknowledged_writes;
 mod applied_states;
 mod committed_entries;
 mod complaints;
+mod feed;
 mod formats;
 mod lock_delays;
 mod lock_holders;
@@ -101,5 +102,6 @@ pub fn all() -> Vec<(&'static str, Box<dyn Property>)> {
         ("indexes", Box::new(complaints::Complaints("indexes"))),
         ("tokens", Box::new(complaints::Complaints("tokens"))),
         ("watches", Box::<watches::Watches>::default()),
+        ("feed", Box::<feed::Feed>::default()),
     ]
 }
