@@ -201,6 +201,22 @@ async fn a_write_goes_to_the_next_consul_server_only_if_it_was_not_applied() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_change_feed_is_refused_and_no_consul_server_is_blamed() {
+    let world = World::start().await;
+    let _consul = consul_pool(&world).await;
+    let agent = Agent::start(&world, 30, &CONSUL).await;
+    agent.finds_consul().await;
+    let before = agent.attempts(Request::local(Body::Servers), &[]).await;
+    let query = feed::Subscription::new(vec![Query::Keys("a".into())]).unwrap().after(None);
+    for datacenter in ["dc1", "dc2"] {
+        let request = Request::local(Body::Ask(now(query.clone(), Consistency::STALE))).to(datacenter);
+        let (outcome, asked) = agent.attempts(request, &[]).await;
+        assert!(matches!(outcome, Err(Refusal::NeedsNewerFormat(_))) && asked.is_empty(), "{outcome:?} {asked:?}");
+    }
+    assert_eq!(agent.attempts(Request::local(Body::Servers), &[]).await, before);
+}
+
+#[tokio::test(start_paused = true)]
 async fn retries_end_although_the_servers_answer_other_requests() {
     let world = World::start().await;
     let _consul = consul_pool(&world).await;

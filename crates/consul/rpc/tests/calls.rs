@@ -6,6 +6,7 @@ use std::time::Duration;
 use quorate_archive::structs::{put, to_json};
 use quorate_base::msgpack::{Scan, Value};
 use quorate_consul_interop::SendError;
+use quorate_protocol::feed::Subscription;
 use quorate_protocol::{Ask, Body, Consistency, Query, Refusal, Reply, Retry, Wait};
 use serde_json::{Value as Json, json};
 use tokio::time::{Instant, sleep};
@@ -88,6 +89,16 @@ async fn a_wait_that_has_run_out_does_not_become_five_minutes() {
     agent.ask(read(Consistency::Default, Some(Wait { seen: 5, at_most: Duration::ZERO }))).await.unwrap();
     let expected = json!({"Datacenter": "dc1", "Token": "", "MinQueryIndex": 5, "MaxQueryTime": 1_000_000, "Key": "a"});
     assert_eq!(*received.lock().unwrap(), [expected]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_change_feed_is_refused_without_a_call() {
+    let (agent, received) = agent(Vec::new());
+    let query = Subscription::new(vec![Query::Keys("a".into())]).unwrap().after(None);
+    let reply = agent.ask(Body::Ask(Ask { query, consistency: Consistency::STALE, wait: None, near: None })).await;
+    let Err(SendError::Refused(Refusal::NeedsNewerFormat(text))) = &reply else { panic!("{reply:?}") };
+    assert!(matches!(Refusal::from_text(text.clone()), Refusal::NeedsNewerFormat(_)), "servers pass it on as text");
+    assert!(received.lock().unwrap().is_empty());
 }
 
 #[tokio::test(start_paused = true)]

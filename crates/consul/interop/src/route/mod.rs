@@ -17,7 +17,7 @@ use quorate_node::Config;
 use quorate_node::extension::{Delivery, LATE, RaftMember, SendError, Upstream, preference};
 use quorate_protocol::tags::PoolKind;
 use quorate_protocol::{
-    Answered, Ask, Body, BoxFuture, Caller, Consistency, ConsulServer, NodeId, Presence, Refusal, Reply, Request,
+    Answered, Ask, Body, BoxFuture, Caller, Consistency, ConsulServer, NodeId, Presence, Query, Refusal, Reply, Request,
 };
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, timeout};
@@ -26,7 +26,7 @@ pub(crate) use self::follow::follow;
 pub(crate) use self::switch::Position;
 use self::switch::Switch;
 use crate::lan::Rules;
-use crate::transport::ConsulTransport;
+use crate::transport::{ConsulTransport, no_change_feed};
 
 /// Consul extends a wait by a random part of it, up to one in this many.
 const JITTER_FRACTION: u32 = 16;
@@ -226,7 +226,10 @@ impl Upstream for ConsulRoute {
         request: &'a Request,
         limit: Duration,
     ) -> BoxFuture<'a, Result<Reply, SendError>> {
-        if request.datacenter.is_empty() || *request.datacenter == *self.datacenter {
+        if matches!(request.body, Body::Ask(Ask { query: Query::Changes(_), .. })) {
+            // The transport would refuse it too, but the metrics would count a call.
+            Box::pin(std::future::ready(Err(SendError::Refused(no_change_feed()))))
+        } else if request.datacenter.is_empty() || *request.datacenter == *self.datacenter {
             Box::pin(self.send_locally(to, request, limit))
         } else {
             Box::pin(self.send_to(to, request, limit))
