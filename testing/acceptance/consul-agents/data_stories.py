@@ -108,8 +108,13 @@ def a_subscription_follows_its_token(stage: Stage) -> None:
     for node in ("one", "two", "one"):
         server.must("PUT", f"acl/policy/{policy_id}", policy(node))
         follows(agent, "vault?index=1", [node], token["SecretID"])
+    # Once a stream has carried a change, new permissions reset it.
+    register(server, "one", "vault", Service={"Service": "vault", "ID": "second"})
+    follows(agent, "vault?index=1", ["one", "one"], token["SecretID"])
+    server.must("PUT", f"acl/policy/{policy_id}", policy("two"))
+    follows(agent, "vault?index=1", ["two"], token["SecretID"])
     server.must("DELETE", f"acl/token/{token['AccessorID']}")
-    eventually(lambda: nodes(agent, "vault?index=1", token["SecretID"]) != ["one"], "the agent had dropped its copy")
+    eventually(lambda: nodes(agent, "vault?index=1", token["SecretID"]) != ["two"], "the agent had dropped its copy")
     status, text = agent.request("GET", "health/service/vault?index=1", token=token["SecretID"])
     assert status == 403 and "ACL not found" in text, (status, text)
 

@@ -1,9 +1,11 @@
 //! The events that take an agent from one answer to the next.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use quorate_grpc::put_message;
-use quorate_protocol::Instance;
+use quorate_protocol::feed::Patch;
+use quorate_protocol::{Indexed, Instance, Refusal};
 use quorate_state::Index;
 use serde_json::{Value as Json, json};
 
@@ -21,6 +23,56 @@ const BATCH: u64 = 4;
 /// The field of a batch.
 const EVENTS: u64 = 1;
 
+/// The next version of a service.
+pub(super) enum Update {
+    Whole(Arc<Indexed>),
+    Patch(Patch),
+}
+
+impl Update {
+    pub(super) fn index(&self) -> Index {
+        let (Self::Whole(answer) | Self::Patch(Patch { written: answer, .. })) = self;
+        answer.index
+    }
+}
+
+/// What a stream has sent.
+pub(super) enum Sent {
+    /// The index is that of the agent's copy from an earlier stream; 0 if it has none.
+    Nothing(Index),
+    /// The agent has exactly this answer.
+    Whole(Arc<Indexed>),
+    /// Patches up to this index. To know the agent's instances, each stream would need its own copy of the service.
+    Patches(Index),
+}
+
+impl Sent {
+    pub(super) fn index(&self) -> Index {
+        match self {
+            Self::Nothing(index) | Self::Patches(index) => *index,
+            Self::Whole(answer) => answer.index,
+        }
+    }
+
+    /// The messages for an update, and what has been sent after them. `None` if the agent must subscribe again, because
+    /// it accepts a snapshot only at the start of a stream.
+    pub(super) fn advance(self, update: Update, datacenter: &str) -> Result<Option<(Self, Vec<u8>)>, Refusal> {
+        let events = Events::new(datacenter, self.index(), update.index());
+        let messages = match (&self, &update) {
+            (_, Update::Patch(patch)) => events.changes(patch.written.answer.health()?, patch.removed_instances()),
+            (Self::Nothing(_), Update::Whole(new)) => events.snapshot(new.answer.health()?),
+            (Self::Whole(old), Update::Whole(new)) => events.differences(old.answer.health()?, new.answer.health()?),
+            (Self::Patches(_), Update::Whole(_)) => return Ok(None),
+        };
+        let sent = match update {
+            Update::Whole(new) => Self::Whole(new),
+            Update::Patch(_) if messages.is_empty() => self,
+            Update::Patch(patch) => Self::Patches(patch.written.index),
+        };
+        Ok(Some((sent, messages)))
+    }
+}
+
 #[derive(Clone, Copy)]
 enum Change {
     Register = 0,
@@ -28,7 +80,7 @@ enum Change {
 }
 
 /// Writes events as gRPC messages. Only the last has the new index, so the agent's waiters see no half of a change.
-pub(super) struct Events {
+struct Events {
     datacenter: String,
     from: Index,
     to: Index,
@@ -37,12 +89,12 @@ pub(super) struct Events {
 }
 
 impl Events {
-    pub(super) fn new(datacenter: &str, from: Index, to: Index) -> Self {
+    fn new(datacenter: &str, from: Index, to: Index) -> Self {
         Self { datacenter: datacenter.to_owned(), from, to, batch: Vec::new(), messages: Vec::new() }
     }
 
     /// The start of a stream. An agent that resumes starts over too: its permissions may have changed.
-    pub(super) fn snapshot(mut self, instances: &[Instance]) -> Vec<u8> {
+    fn snapshot(mut self, instances: &[Instance]) -> Vec<u8> {
         if self.from > 0 {
             self.put_mark(0, NEW_SNAPSHOT_TO_FOLLOW);
         }
@@ -52,15 +104,26 @@ impl Events {
         self.messages
     }
 
-    /// What is new or different, and then what is gone. Agents tell instances apart by the exact spelling of names.
-    pub(super) fn changes(mut self, old: &[Instance], new: &[Instance]) -> Vec<u8> {
-        let mut gone = BTreeMap::from_iter(old.iter().map(|it| ((&it.node.name, &it.service.id), it)));
+    /// The changes between two answers. Agents tell instances apart by the exact spelling of names.
+    fn differences(self, old: &[Instance], new: &[Instance]) -> Vec<u8> {
+        // Usually one instance differs, and those around it need no table.
+        let start = old.iter().zip(new).take_while(|(old, new)| old == new).count();
+        let end = old[start..].iter().rev().zip(new[start..].iter().rev()).take_while(|(old, new)| old == new).count();
+        let [old, new] = [old, new].map(|all| &all[start..all.len() - end]);
+        let mut gone = BTreeMap::from_iter(old.iter().map(|it| ((&*it.node.name, &*it.service.id), it)));
+        let mut written = Vec::new();
         for instance in new {
-            if gone.remove(&(&instance.node.name, &instance.service.id)) != Some(instance) {
-                self.add(Change::Register, entries::instance(instance, &self.datacenter));
+            if gone.remove(&(&*instance.node.name, &*instance.service.id)) != Some(instance) {
+                written.push(instance.clone());
             }
         }
-        for (node, id) in gone.into_keys() {
+        self.changes(&written, gone.into_keys())
+    }
+
+    /// What is new or different, and then the nodes and ids of what is gone.
+    fn changes<'a>(mut self, written: &[Instance], gone: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<u8> {
+        written.iter().for_each(|it| self.add(Change::Register, entries::instance(it, &self.datacenter)));
+        for (node, id) in gone {
             self.add(Change::Deregister, json!({"Node": {"Node": node}, "Service": {"ID": id}}));
         }
         if !self.batch.is_empty() || self.to != self.from {
@@ -96,6 +159,8 @@ impl Events {
 #[cfg(test)]
 mod tests {
     use quorate_grpc::take_message;
+    use quorate_protocol::Answer;
+    use quorate_protocol::feed::RowId;
     use quorate_state::{Node, Service};
 
     use super::*;
@@ -140,14 +205,41 @@ mod tests {
     fn only_differences_are_sent() {
         let old = [on("a", ""), on("b", ""), on("c", "")];
         let new = [on("a", ""), on("b", "moved"), on("C", "")];
-        assert_eq!(lines(&Events::new("dc1", 5, 7).changes(&old, &new)), ["7 +b +C -c"]);
-        assert_eq!(lines(&Events::new("dc1", 5, 7).changes(&old, &old)), ["7"]);
-        assert!(Events::new("dc1", 5, 5).changes(&old, &old).is_empty());
+        assert_eq!(lines(&Events::new("dc1", 5, 7).differences(&old, &new)), ["7 +b +C -c"]);
+        assert_eq!(lines(&Events::new("dc1", 5, 7).differences(&old, &old)), ["7"]);
+        assert!(Events::new("dc1", 5, 5).differences(&old, &old).is_empty());
+    }
+
+    fn answer(index: Index, nodes: &[&str]) -> Arc<Indexed> {
+        Arc::new(Indexed::new(index, Answer::Health(nodes.iter().map(|node| on(node, "")).collect())))
+    }
+
+    fn patch(index: Index, written: &[&str], removed: &[&str]) -> Update {
+        let removed = removed.iter().map(|&node| RowId::Instance { node: node.into(), id: String::new() }).collect();
+        Update::Patch(Patch { removed, written: answer(index, written), is_filtered: None })
+    }
+
+    #[test]
+    fn a_whole_answer_resets_the_agent_only_after_patches() {
+        let mut sent = Sent::Nothing(0);
+        for (update, expected) in [
+            (Update::Whole(answer(5, &["a", "c"])), "0 +a +c, 5 end"),
+            (patch(5, &[], &[]), ""),
+            (Update::Whole(answer(5, &["a", "b", "c"])), "5 +b"),
+            (Update::Whole(answer(6, &["b", "c"])), "6 -a"),
+            (patch(7, &["C"], &["c"]), "7 +C -c"),
+            (patch(8, &[], &[]), "8"),
+        ] {
+            let (advanced, messages) = sent.advance(update, "dc1").unwrap().unwrap();
+            assert_eq!(lines(&messages).join(", "), expected);
+            sent = advanced;
+        }
+        assert!(sent.advance(Update::Whole(answer(8, &["b"])), "dc1").unwrap().is_none());
     }
 
     #[test]
     fn a_long_change_gets_its_index_with_the_last_batch() {
         let new = ["a", "b", "c"].map(|node| on(node, &"x".repeat(BATCH_BYTES_MAX / 3)));
-        assert_eq!(lines(&Events::new("dc1", 5, 7).changes(&[], &new)), ["5 +a +b", "7 +c"]);
+        assert_eq!(lines(&Events::new("dc1", 5, 7).differences(&[], &new)), ["5 +a +b", "7 +c"]);
     }
 }

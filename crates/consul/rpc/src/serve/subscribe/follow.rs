@@ -2,39 +2,28 @@
 //!
 //! **Invariants**
 //! - The agent gets only what a query with its token returns. When the token loses a permission, the instances behind
-//!   it are deregistered, and when the token ends, the agent is told to drop them all.
+//!   it are deregistered, or the agent is told to start over. When the token ends, it is told to drop them all.
 //! - An answer that is older than the agent's is replaced by the leader's.
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Duration;
 
 use quorate_grpc::Code;
-use quorate_protocol::{Ask, Caller, Consistency, HealthQuery, Indexed, Query, Refusal, Wait, calls};
-use quorate_state::Index;
-use tokio::time::{Instant, sleep};
+use quorate_protocol::{Caller, HealthQuery, Query, Refusal};
+use tokio::time::sleep;
 
-use super::events::Events;
+use super::events::Sent;
 use super::grpc::{Exchange, Status};
+use super::source::{PAUSE, Source};
 use crate::protobuf;
 use crate::serve::context::Context;
 use crate::serve::peer::ConsulPeer;
-use crate::serve::refusal::is_not_taken;
 use crate::serve::schema;
 
 const METHOD: &str = "/subscribe.StateChangeSubscription/Subscribe";
 /// How the methods of cluster peering begin, and their error. The web UI looks for its last words.
 const PEERING: &str = "/hashicorp.consul.internal.peering.";
 const NO_PEERING: &str = "Quorate does not serve cluster peering: peering must be enabled to use this endpoint";
-
-/// The longest wait of one query. Consul's datacenters end no wait when a token changes, so it takes this long there.
-const WAIT: Duration = Duration::from_secs(60);
-/// By this time a query is parked, and watches its token.
-const PARKED_AFTER: Duration = Duration::from_secs(1);
-/// The pause after a query that has failed, or has brought no new index.
-const PAUSE: Duration = Duration::from_millis(250);
-/// How long an election or an overload may last before the agent's clients get an error. It holds calls as long.
-const RETRY_FOR: Duration = Duration::from_secs(7);
 
 /// Serves a stream until it fails or the agent cancels it.
 pub(super) async fn serve(peer: &Arc<ConsulPeer>, mut exchange: Exchange) {
@@ -56,112 +45,53 @@ async fn follow(peer: &Arc<ConsulPeer>, exchange: &mut Exchange) -> Result<Infal
         return Err(Status::new(Code::Unimplemented, reason));
     }
     let request = exchange.request().await?;
-    let mut subscription = Subscription::read(&Context::admit(peer).await?, &request)?;
+    let (mut source, mut sent) = read(&Context::admit(peer).await?, &request)?;
     loop {
+        let index = sent.index();
         let next = tokio::select! {
-            next = subscription.next() => next,
+            next = source.next(&sent) => next,
             status = exchange.cancelled() => return Err(status),
         };
-        let (answer, messages) = match next {
+        let update = match next {
             // After any other status, the agent would go on answering from what it has.
-            Err(Refusal::Denied(reason)) if subscription.index > 0 => return Err(Status::new(Code::Aborted, reason)),
+            Err(Refusal::Denied(reason)) if index > 0 => return Err(Status::new(Code::Aborted, reason)),
             next => next?,
         };
+        let datacenter = source.context.datacenter().to_owned();
+        // A change wakes all subscribers together, and they must not delay a heartbeat.
+        let encoded = peer.node.workers().run_always(move || sent.advance(update, &datacenter)).await;
+        let Some((advanced, messages)) = encoded.ok_or_else(Refusal::stopping)?? else {
+            return Err(Status::new(Code::Aborted, "the subscription must start again with a snapshot"));
+        };
+        sent = advanced;
         let mut charge = peer.charge();
         charge.add(messages.len()).map_err(Refusal::from)?;
         exchange.send(&messages).await?;
-        if answer.index == subscription.index {
+        if sent.index() == index {
             sleep(PAUSE).await;
         }
-        (subscription.index, subscription.sent) = (answer.index, Some(answer));
     }
 }
 
-struct Subscription {
-    context: Context,
-    query: Query,
-    /// The index of what the agent has, maybe from an earlier stream; 0 if it has nothing.
-    index: Index,
-    /// What it has from this stream.
-    sent: Option<Arc<Indexed>>,
-}
-
-impl Subscription {
-    fn read(context: &Context, request: &[u8]) -> Result<Self, Status> {
-        let invalid = |reason| Status::new(Code::InvalidArgument, reason);
-        let request =
-            protobuf::decode(request, schema::REQUEST).ok_or_else(|| invalid("the request is not protobuf"))?;
-        let subject = if request["Subject"].is_null() { &request } else { &request["Subject"] };
-        let [token, datacenter] = ["Token", "Datacenter"].map(|name| request[name].as_str().unwrap_or_default());
-        let [service, peer, scope @ ..] =
-            ["Key", "PeerName", "Namespace", "Partition"].map(|name| subject[name].as_str().unwrap_or_default());
-        if service.is_empty() || request["Wildcard"] == true {
-            return Err(invalid("a subscription must name one service"));
-        }
-        if scope.iter().any(|name| !matches!(*name, "" | "default")) {
-            return Err(invalid("Quorate's servers have no namespaces or partitions"));
-        }
-        let health = HealthQuery { service: service.into(), is_imported: !peer.is_empty(), ..HealthQuery::default() };
-        let query = match request["Topic"].as_u64() {
-            Some(schema::HEALTH) => Query::Health(health.into()),
-            Some(schema::MESH_HEALTH) => Query::MeshHealth(health.into()),
-            _ => return Err(invalid("Quorate's servers stream only the health of services")),
-        };
-        let context = context.by(Caller::with_token(token)).to(datacenter);
-        Ok(Self { context, query, index: request["Index"].as_u64().unwrap_or(0), sent: None })
+fn read(context: &Context, request: &[u8]) -> Result<(Source, Sent), Status> {
+    let invalid = |reason| Status::new(Code::InvalidArgument, reason);
+    let request = protobuf::decode(request, schema::REQUEST).ok_or_else(|| invalid("the request is not protobuf"))?;
+    let subject = if request["Subject"].is_null() { &request } else { &request["Subject"] };
+    let [token, datacenter] = ["Token", "Datacenter"].map(|name| request[name].as_str().unwrap_or_default());
+    let [service, peer, scope @ ..] =
+        ["Key", "PeerName", "Namespace", "Partition"].map(|name| subject[name].as_str().unwrap_or_default());
+    if service.is_empty() || request["Wildcard"] == true {
+        return Err(invalid("a subscription must name one service"));
     }
-
-    /// The next answer, and the messages that lead the agent to it.
-    async fn next(&self) -> Result<(Arc<Indexed>, Vec<u8>), Refusal> {
-        let mut failing_since = None;
-        loop {
-            match self.try_next().await {
-                Err(refusal)
-                    if is_not_taken(&refusal)
-                        && failing_since.get_or_insert_with(Instant::now).elapsed() < RETRY_FOR =>
-                {
-                    sleep(PAUSE).await;
-                }
-                next => return next,
-            }
-        }
+    if scope.iter().any(|name| !matches!(*name, "" | "default")) {
+        return Err(invalid("Quorate's servers have no namespaces or partitions"));
     }
-
-    async fn try_next(&self) -> Result<(Arc<Indexed>, Vec<u8>), Refusal> {
-        let mut answer = match &self.sent {
-            None => self.ask(Consistency::STALE, None).await?,
-            Some(sent) => tokio::select! {
-                answer = self.ask(Consistency::STALE, Some(Wait { seen: self.index, at_most: WAIT })) => answer?,
-                Some(answer) = self.with_new_permissions(sent.clone()) => answer,
-            },
-        };
-        if answer.index < self.index {
-            answer = self.ask(Consistency::Default, None).await?;
-        }
-        let sent = self.sent.clone();
-        let events = Events::new(self.context.datacenter(), self.index, answer.index);
-        let encode = move || {
-            let messages = match sent {
-                None => events.snapshot(answer.answer.health()?),
-                Some(sent) => events.changes(sent.answer.health()?, answer.answer.health()?),
-            };
-            Ok((answer, messages))
-        };
-        // A change wakes all subscribers together, and they must not delay a heartbeat.
-        self.context.node().workers().run_always(encode).await.ok_or_else(Refusal::stopping)?
-    }
-
-    /// A change of permissions between two queries wakes neither and raises no index, so this looks once more.
-    /// Errors are left to the query that waits.
-    async fn with_new_permissions(&self, sent: Arc<Indexed>) -> Option<Arc<Indexed>> {
-        self.context.node().acl().config()?;
-        sleep(PARKED_AFTER).await;
-        let answer = self.ask(Consistency::STALE, None).await.ok().filter(|answer| !Arc::ptr_eq(answer, &sent))?;
-        self.context.node().workers().run_always(move || (answer.answer != sent.answer).then_some(answer)).await?
-    }
-
-    async fn ask(&self, consistency: Consistency, wait: Option<Wait>) -> Result<Arc<Indexed>, Refusal> {
-        let ask = Ask { query: self.query.clone(), consistency, wait, near: None };
-        Ok(self.context.send(calls::ask(ask)).await?.answer)
-    }
+    let health = HealthQuery { service: service.into(), is_imported: !peer.is_empty(), ..HealthQuery::default() };
+    let query = match request["Topic"].as_u64() {
+        Some(schema::HEALTH) => Query::Health(health.into()),
+        Some(schema::MESH_HEALTH) => Query::MeshHealth(health.into()),
+        _ => return Err(invalid("Quorate's servers stream only the health of services")),
+    };
+    let context = context.by(Caller::with_token(token)).to(datacenter);
+    Ok((Source::new(context, query), Sent::Nothing(request["Index"].as_u64().unwrap_or(0))))
 }

@@ -1,16 +1,18 @@
 //! The subscription to a service's health, by which Consul's agents answer blocking and cached queries. It is one gRPC
-//! method, and each stream is a loop of blocking queries here. Agents apply tags and filters themselves.
+//! method, and each stream follows the change feed. Agents apply tags and filters themselves.
 //!
 //! ```text
 //! connection      HTTP/2: accepts streams, and ends when the agent should use a different server
 //! follow          one subscription: what is asked, and how it ends
 //! grpc            one stream: its request, its messages and its status
-//! events          the difference between two answers as protobuf; pure
+//! source          where its updates come from
+//! events          updates as protobuf; pure
 //! ```
 
 mod connection;
 mod events;
 mod follow;
 mod grpc;
+mod source;
 
 pub(super) use self::connection::serve;
