@@ -40,6 +40,11 @@ impl Marks {
         self.changed.iter().map(|(topic, mark)| (topic, mark.index))
     }
 
+    /// The marks from a topic on, in the order of their topics.
+    pub(crate) fn starting_at(&self, first: &Topic) -> impl Iterator<Item = (&Topic, Index)> + use<'_> {
+        self.changed.starting_at(first).map(|(topic, mark)| (topic, mark.index))
+    }
+
     /// The topics that may be forgotten, oldest first.
     pub(crate) fn dead(&self) -> impl Iterator<Item = &(Index, Topic)> + use<'_> {
         self.dead.keys()

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
+use std::sync::Arc;
 
 use quorate_state::{CheckStatus, Topic};
 
@@ -33,8 +34,8 @@ pub enum SummaryQuery {
 pub enum Summary {
     /// Nodes with everything on them, by name.
     Nodes(Vec<NodeEntries>),
-    /// Services, by name.
-    Services(Vec<ServiceSummary>),
+    /// Services, by name. Successive answers share those that haven't changed.
+    Services(Vec<Arc<ServiceSummary>>),
     /// How healthy everything is.
     Overview(Box<Overview>),
     /// How much is registered.

@@ -1,5 +1,8 @@
 //! When the answer to a query last changed.
 
+use std::collections::BTreeSet;
+use std::mem::discriminant;
+
 use crate::{Index, State, Topic};
 
 impl State {
@@ -31,6 +34,33 @@ impl State {
     /// The index of the last change to any node, instance or check. No service's health changed later.
     pub fn last_change_of_catalog(&self) -> Index {
         [Topic::Nodes, Topic::Instances, Topic::Checks].iter().map(|topic| self.last_change(topic)).max().unwrap_or(1)
+    }
+
+    /// The folded names of the services whose health, or that of their proxies, has changed after an index. `None` if
+    /// that is not known.
+    pub fn services_changed_after(&self, index: Index) -> Option<BTreeSet<&str>> {
+        let in_mesh = Topic::mesh_health("");
+        if !self.can_mark(&in_mesh) || self.marked(&Topic::BeforeMesh) > index {
+            return None;
+        }
+        let mut names = self.names_marked_after(&Topic::health(""), index)?;
+        names.extend(self.names_marked_after(&in_mesh, index)?);
+        Some(names)
+    }
+
+    /// The folded names of the nodes on which a check may have changed after an index. `None` if that is not known.
+    pub fn nodes_with_checks_changed_after(&self, index: Index) -> Option<BTreeSet<&str>> {
+        self.names_marked_after(&Topic::node_checks(""), index)
+    }
+
+    /// Reads all marks of one kind of topic. `first` is the topic of that kind with the empty name.
+    fn names_marked_after(&self, first: &Topic, index: Index) -> Option<BTreeSet<&str>> {
+        let marks = self.marks.starting_at(first).take_while(|&(topic, _)| discriminant(topic) == discriminant(first));
+        let names = marks.filter_map(|(topic, marked)| match topic {
+            Topic::Health(name) | Topic::MeshHealth(name) | Topic::NodeChecks(name) if marked > index => Some(&**name),
+            _ => None,
+        });
+        (index >= self.header.reaped.max(self.header.restored)).then(|| names.collect())
     }
 
     /// When a topic was last marked. Something that exists but was never marked came with a restore.

@@ -182,7 +182,7 @@ fn summaries() -> [(&'static str, Summary); 5] {
     let usage = Usage { nodes: 1, services: 2, instances: 3, typical_instances: 4, native_instances: 5, kinds };
     [
         ("summary-nodes", Summary::Nodes(vec![NodeEntries::default()])),
-        ("summary-services", Summary::Services(vec![service])),
+        ("summary-services", Summary::Services(vec![service.into()])),
         ("summary-overview", Summary::Overview(overview.into())),
         ("summary-usage", Summary::Usage(usage.into())),
         ("summary-nothing", Summary::Nothing),

@@ -11,6 +11,8 @@ use crate::config::Site;
 use crate::permissions::{AclFilter, Permissions};
 use crate::query::feed::{Batch, Cursor, Patch, RowId, Source, Subscription};
 use crate::query::room::{Room, TooCostly};
+use crate::query::select::Run;
+use crate::query::summarize::Summarizer;
 use crate::query::{Answer, Indexed, Query};
 
 /// More changes than this are evaluated on another thread. These take about a millisecond.
@@ -41,12 +43,20 @@ impl Evaluator {
                 return Ok(answer.with_signal(patch.written.signal()));
             }
         }
-        self.evaluate(state, site, permissions)
+        let acl_filter = &AclFilter::new(permissions);
+        let filter = Run::new(self.filter.as_ref());
+        match (Summarizer { state, datacenter: site.datacenter, acl_filter, filter }).update(&self.query, before)? {
+            Some(answer) => Ok(answer),
+            None => self.evaluate(state, site, permissions),
+        }
     }
 
     /// Whether an [update](Self::update) is enough cheaper than an evaluation to keep the last answer for it. Listing
     /// keys is as fast as copying them.
     pub fn is_worth_updating(&self, state: &State) -> bool {
+        if self.query.is_updated_by_marks() {
+            return state.instance_count().max(state.check_count()) > FEW_INSTANCES;
+        }
         let Some(Source::Instances { reach, service, .. }) = self.query.source() else { return false };
         state.instances_of(reach, service).nth(FEW_INSTANCES).is_some()
     }

@@ -1,10 +1,14 @@
 //! Sums up the catalog. Each summary takes one pass over it, and is no larger than the catalog itself.
 
+#[cfg(test)]
+mod tests;
+mod update;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_filter::{self as schema, OverBudget, Schema};
-use quorate_state::{Check, CheckStatus, Node, SERVER_SERVICE, Service, State};
+use quorate_state::{Check, CheckStatus, Node, OnNode, SERVER_SERVICE, Service, State};
 
 use super::NodeEntries;
 use super::room::{Room, TooCostly};
@@ -55,7 +59,10 @@ impl<'a> Summarizer<'a> {
         Ok(match query {
             SummaryQuery::Nodes(_) => Summary::Nodes(self.nodes(state.nodes())?),
             SummaryQuery::Node(name) => Summary::Nodes(self.nodes(state.node(name).into_iter())?),
-            SummaryQuery::Services(_) => Summary::Services(self.services()?),
+            SummaryQuery::Services(_) => {
+                let all = state.nodes().flat_map(|node| state.services_on(&node.name).map(move |it| (node, it)));
+                Summary::Services(self.services(all)?)
+            }
             SummaryQuery::Overview => Summary::Overview(Box::new(overview(state))),
             SummaryQuery::Usage => Summary::Usage(Box::new(usage(state))),
             SummaryQuery::Links(_) | SummaryQuery::Federation => Summary::Nothing,
@@ -78,22 +85,30 @@ impl<'a> Summarizer<'a> {
         Ok(found)
     }
 
-    fn services(&mut self) -> Result<Vec<ServiceSummary>, OverBudget> {
+    /// Sums up instances, which are sorted by node and id.
+    fn services(
+        &mut self,
+        instances: impl Iterator<Item = OnNode<'a>>,
+    ) -> Result<Vec<Arc<ServiceSummary>>, OverBudget> {
+        let Self { state, acl_filter, .. } = *self;
         let mut sums = Sums::default();
-        for node in self.state.nodes() {
-            // The node's own checks stay in front, so that many instances don't each copy many checks.
-            let mut checks: Vec<_> = self.state.checks_of_node(&node.name).cloned().collect();
-            let of_node = tally(&checks);
-            for service in self.state.services_on(&node.name).filter(|service| self.acl_filter.instance(node, service))
-            {
-                checks.truncate(of_node.total());
-                checks.extend(self.state.checks_of_instance(&node.name, &service.id).cloned());
-                if self.filter.passes(&selection::health(node, service, &checks, self.datacenter))? {
-                    sums.add(service, &Health { node: &node.name, of_node, own: tally(&checks[of_node.total()..]) });
-                }
+        let mut last_node = None;
+        // The node's own checks stay in front, so that many instances don't each copy many checks.
+        let mut checks: Vec<Arc<Check>> = Vec::new();
+        let mut of_node = Tally::default();
+        for (node, service) in instances.filter(|(node, service)| acl_filter.instance(node, service)) {
+            if last_node != Some(&node.name) {
+                last_node = Some(&node.name);
+                checks = state.checks_of_node(&node.name).cloned().collect();
+                of_node = tally(&checks);
+            }
+            checks.truncate(of_node.total());
+            checks.extend(state.checks_of_instance(&node.name, &service.id).cloned());
+            if self.filter.passes(&selection::health(node, service, &checks, self.datacenter))? {
+                sums.add(service, &Health { node: &node.name, of_node, own: tally(&checks[of_node.total()..]) });
             }
         }
-        Ok(sums.0.into_iter().map(|(name, sum)| sum.finish(name)).collect())
+        Ok(sums.0.into_iter().map(|(name, sum)| Arc::new(sum.finish(name))).collect())
     }
 }
 
