@@ -16,6 +16,7 @@
 pub mod acl;
 pub mod agent;
 pub mod catalog;
+pub mod changes;
 pub mod check;
 pub mod client;
 pub mod coordinate;

@@ -8,7 +8,9 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::service::service_fn;
 use hyper::{Request, Response};
-use quorate_api::client::{Client, ClientSettings, Consistency, Delete, Error, PutCondition, Query, Write};
+use quorate_api::client::{
+    ChangeEvent, Client, ClientSettings, Consistency, Delete, Error, PutCondition, Query, Subscription, Write,
+};
 use quorate_api::{Registration, SessionCreate, TxnKv, TxnOperation};
 
 /// A server that gives its answers in order and records the requests.
@@ -67,6 +69,8 @@ async fn answer(
     let Some((status, body)) = next else { return std::future::pending().await };
     let response = Response::builder().status(status).header("X-Consul-Index", "42");
     let response = response.header("X-Consul-KnownLeader", "true").header("X-Consul-LastContact", "7");
+    let response =
+        if body.starts_with("event:") { response.header("Content-Type", "text/event-stream") } else { response };
     // The body of a redirect is its location.
     let response = if (300..400).contains(&status) { response.header("Location", body) } else { response };
     Ok(response.body(Full::new(Bytes::from_static(body.as_bytes()))).unwrap())
@@ -244,4 +248,26 @@ async fn snapshots_are_streamed_both_ways() {
     assert_eq!(refused.to_string(), "Unexpected response code: 500 (foreign archive)");
     let asked = server.asked();
     assert_eq!(asked[..2], ["GET /v1/snapshot token=- body=", "PUT /v1/snapshot token=- body=archive"]);
+}
+
+#[tokio::test]
+async fn a_stream_of_changes_resumes_after_its_last_whole_event() {
+    let cut = "event: snapshot\nid: 1\ndata: {\"Prefixes\":[],\"Services\":[]}\n\n: keep-alive\n\n\
+               event: progress\nid: 2\ndata: {}\n\nevent: change\nid: 3\ndata: {";
+    let stopped = "event: change\nid: 4\ndata: {\"Prefixes\":[],\"Services\":[]}\n\n\
+                   event: end\ndata: {\"Status\":503,\"Message\":\"stopping\"}\n\n";
+    let denied = "event: reset\ndata: {}\n\nevent: snapshot\nid: 5\ndata: {\"Prefixes\":[],\"Services\":[]}\n\n\
+                  event: end\ndata: {\"Status\":403,\"Message\":\"ACL not found\"}\n\n";
+    let server = Server::start(&[(200, cut), (200, stopped), (200, denied), (501, ""), (200, "<html>")]).await;
+    let subscription = Subscription { prefixes: vec!["a".into()], ..Subscription::default() };
+    let mut stream = server.client().changes(&subscription, &Query::default());
+    assert!(matches!(stream.next().await, Ok(ChangeEvent::Snapshot(_))));
+    assert!(matches!(stream.next().await, Ok(ChangeEvent::Change(_))));
+    assert!(matches!(stream.next().await, Ok(ChangeEvent::Snapshot(_))));
+    assert_eq!(stream.next().await.unwrap_err().status(), Some(403));
+    assert_eq!(stream.next().await.unwrap_err().status(), Some(501));
+    assert_eq!(stream.last_event_id(), "5");
+    assert!(matches!(stream.after("9").next().await, Err(Error::Answer { .. })));
+    let resumed = ["", "&index=2", "&index=4", "&index=5", "&index=9"];
+    assert_eq!(server.asked(), resumed.map(|index| format!("GET /v1/changes?prefix=a{index} token=- body=")));
 }

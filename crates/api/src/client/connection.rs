@@ -34,7 +34,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const WAIT_DEFAULT: Duration = Duration::from_secs(5 * 60);
 
 /// The largest answer that is read into memory: 1 GiB. Snapshots are streamed instead.
-const ANSWER_BYTES_MAX: usize = 1 << 30;
+pub(super) const ANSWER_BYTES_MAX: usize = 1 << 30;
 
 /// How many redirects are followed for one request, as in Go.
 const REDIRECTS_MAX: usize = 10;
@@ -334,8 +334,11 @@ pub(super) fn wait_of(query: &Query) -> Duration {
     if query.index == 0 && query.hash.is_empty() {
         return Duration::ZERO;
     }
-    let wait = query.wait.unwrap_or(WAIT_DEFAULT);
-    // The server adds up to a sixteenth, so that clients don't all come back together.
+    with_jitter(query.wait.unwrap_or(WAIT_DEFAULT))
+}
+
+/// The server adds up to a sixteenth to a wait, so that clients don't all come back together.
+pub(super) fn with_jitter(wait: Duration) -> Duration {
     wait + wait / 16
 }
 

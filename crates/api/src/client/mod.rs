@@ -11,14 +11,16 @@
 //! ```
 //!
 //! Connections are kept open and shared by all clones of a client. Failed requests are not repeated: the write may have
-//! taken place, and only the caller knows whether repeating it does harm.
+//! taken place, and only the caller knows whether repeating it does harm. Only a [`ChangeStream`] resumes by itself.
 
 mod address;
 mod answer;
 mod any_certificate;
+mod changes;
 mod connection;
 mod connector;
 mod error;
+mod event_buffer;
 mod query;
 mod raw;
 mod routes;
@@ -31,6 +33,7 @@ mod trusted;
 pub use address::{Address, AddressError};
 pub use answer::Answer;
 pub use any_certificate::AnyCertificate;
+pub use changes::{ChangeEvent, ChangeStream, Subscription};
 pub use connection::{Client, ClientSettings};
 pub use error::Error;
 pub use query::{Consistency, Delete, KeyChange, PutCondition, Query, RaftMember, Write, unescaped};
