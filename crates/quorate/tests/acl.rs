@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use crate::running::{Agent, RUNNING, Scratch, free_port, wait_until};
+use crate::running::{Agent, RUNNING, Scratch, free_port, lines_up_to, wait_until};
 use quorate_http::Needs;
 use quorate_protocol::{Access, Resource};
 use serde_json::{Value, json};
@@ -120,6 +120,7 @@ impl Filled {
             "/v1/connect/intentions/" => &self.intention,
             "/v1/connect/intentions/check" | "/v1/connect/intentions/exact" => "?source=zebra&destination=zebra",
             "/v1/connect/intentions/match" => "?by=source&name=zebra",
+            "/v1/changes" => "?prefix=&wait=1s",
             "/v1/search/kv" => "?q=ebr",
             "/v1/acl/explain" => "?resource=key&access=read&accessor=00000000-0000-0000-0000-000000000002",
             "/v1/failover/move" => "?server=a&below=b&plan=1",
@@ -375,4 +376,30 @@ fn a_token_can_neither_take_over_a_check_nor_rename_a_node() {
         let (_, text) = ask(agent, &intruder, "PUT", &format!("/v1/{target}"), &body.to_string());
         assert!(text.contains("Permission denied"), "{target} {body}: {text}");
     }
+}
+
+#[test]
+fn a_stream_of_changes_follows_the_permissions_of_its_token() {
+    let agent = Agent::start_in_memory(&[&configuration("enable_key_list_policy = true")]);
+    let open = "key_prefix \"a/\" { policy = \"list\" }";
+    let reader = token(&agent, "reader", &format!("{open}\nkey \"a/hidden\" {{ policy = \"deny\" }}"));
+    assert_eq!(ask(&agent, &reader, "GET", "/v1/changes?prefix=a/&prefix=b/&wait=1s", "").0, 403);
+    let mut stream = agent.keep("GET", &format!("/v1/changes?prefix=a/&token={reader}"));
+    // Shorter than the time between keep-alives, so that a missing event fails the test.
+    stream.get_ref().set_read_timeout(Some(std::time::Duration::from_secs(12))).unwrap();
+    lines_up_to(&mut stream, "event: snapshot");
+    for (method, key) in [("PUT", "hidden"), ("DELETE", "hidden"), ("PUT", "hidden"), ("PUT", "shown")] {
+        manage(&agent, method, &format!("/v1/kv/a/{key}"), Value::Null);
+    }
+    let events = lines_up_to(&mut stream, "a/shown");
+    assert!(!events.contains("hidden") && events.contains("\"ResultsFilteredByACLs\":true"), "{events}");
+
+    let policy = manage(&agent, "GET", "/v1/acl/policy/name/reader", Value::Null);
+    let target = format!("/v1/acl/policy/{}", policy["ID"].as_str().unwrap());
+    manage(&agent, "PUT", &target, json!({ "Name": "reader", "Rules": open }));
+    assert!(lines_up_to(&mut stream, "a/hidden").contains("event: reset"));
+
+    let own: Value = quorate_json::from_str(&ask(&agent, &reader, "GET", "/v1/acl/token/self", "").1).unwrap();
+    manage(&agent, "DELETE", &format!("/v1/acl/token/{}", own["AccessorID"].as_str().unwrap()), Value::Null);
+    assert!(lines_up_to(&mut stream, r#"{"Status":403,"Message":"ACL not found"}"#).contains("event: end"));
 }

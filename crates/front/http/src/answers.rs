@@ -33,6 +33,11 @@ impl Rendered {
         Self { encoded, compressed: OnceLock::new(), warnings: Vec::new() }
     }
 
+    /// The body, uncompressed.
+    pub(crate) fn body(&self) -> Bytes {
+        self.encoded.body.clone()
+    }
+
     /// Whether it still has to be compressed, and that takes long.
     pub(crate) fn is_long_to_compress(&self) -> bool {
         self.encoded.body.len() >= gzip::LONG_BYTES && self.compressed.get().is_none()

@@ -282,13 +282,17 @@ impl Call {
                 r#"Invalid query parameter: "sameness-group" - Sameness groups are a Consul Enterprise feature"#,
             ));
         }
-        let options = self.options()?;
+        Ok(self.for_discovery(self.options()?))
+    }
+
+    /// Applies `discovery_max_stale`, unless the request has chosen a consistency.
+    pub(crate) fn for_discovery(&self, options: Options) -> Options {
         let age_max = self.server.in_force().terms.limits.discovery_max_stale;
         let is_chosen = options.consistency != Consistency::Default || options.cached || self.parameters.has("leader");
         if is_chosen || age_max.is_zero() {
-            return Ok(options);
+            return options;
         }
-        Ok(Options { consistency: Consistency::Stale(Some(age_max)), ..options })
+        Options { consistency: Consistency::Stale(Some(age_max)), ..options }
     }
 
     /// Refuses what only Consul Enterprise has.

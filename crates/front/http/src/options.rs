@@ -34,14 +34,17 @@ impl Options {
 
     /// Reads only how long to wait, where the others are ignored.
     pub(crate) fn of_waiting(parameters: &Parameters) -> Result<Self, Refused> {
-        let mut options = Self::default();
-        if let Some(text) = &value(parameters, "wait") {
-            options.wait = Some(GoDuration::parse(text).map_err(|_| Refused::bad_request("Invalid wait time"))?);
-        }
+        let mut options = Self { wait: Self::wait_of(parameters)?, ..Self::default() };
         if let Some(text) = &value(parameters, "index") {
             options.index = parse_unsigned(text).map_err(|_| Refused::bad_request("Invalid index"))?;
         }
         Ok(options)
+    }
+
+    /// Reads only `wait`.
+    pub(crate) fn wait_of(parameters: &Parameters) -> Result<Option<GoDuration>, Refused> {
+        let Some(text) = value(parameters, "wait") else { return Ok(None) };
+        GoDuration::parse(&text).map(Some).map_err(|_| Refused::bad_request("Invalid wait time"))
     }
 
     /// Reads only how fresh the answer must be, where the others are ignored.

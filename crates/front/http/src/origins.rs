@@ -119,7 +119,7 @@ impl AllowedPages {
 /// The request headers that a page may set: those that the API reads, and the type of the body. Browsers add the others
 /// themselves.
 const PAGE_HEADERS: HeaderValue = HeaderValue::from_static(
-    "Authorization, Cache-Control, Content-Type, X-Consul-Namespace, X-Consul-Partition, X-Consul-Token",
+    "Authorization, Cache-Control, Content-Type, Last-Event-ID, X-Consul-Namespace, X-Consul-Partition, X-Consul-Token",
 );
 
 /// Permission for a page to read an answer and, after a preflight, to send its request.

@@ -43,7 +43,8 @@ impl Parameters {
         self.pairs.iter().map(|(name, value)| (String::from_utf8_lossy(name), String::from_utf8_lossy(value)))
     }
 
-    fn values<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a [u8]> {
+    /// The values of a parameter as bytes, in order.
+    pub(crate) fn values<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a [u8]> {
         debug_assert!(!self.is_for_route || known::kind_of(name).is_some(), "add {name:?} to query/known.rs");
         self.pairs.iter().filter(move |(other, _)| **other == *name.as_bytes()).map(|(_, value)| &**value)
     }

@@ -109,6 +109,10 @@ pub(crate) enum Form {
     Acl(AclForm),
     /// A summary of the catalog.
     Summary(SummaryForm),
+    /// A batch of the change feed. Its route renders it, since that takes the names in the subscription.
+    Events,
+    /// A snapshot of the change feed, for a client that asked for changes.
+    EventsAfterReset,
 }
 
 /// How a route shows a summary.
@@ -152,7 +156,7 @@ impl Form {
             Self::Services | Self::Instances | Self::Executed => (true, true, true),
             Self::Nodes | Self::NodeServices | Self::NodeServiceList | Self::Checks => (true, true, false),
             Self::GatewayServices | Self::Queries | Self::Query | Self::Explained => (true, true, false),
-            Self::MeshList => (false, false, false),
+            Self::MeshList | Self::Events | Self::EventsAfterReset => (false, false, false),
             Self::Config(ConfigForm::Derived) => (true, true, true),
             Self::Config(form) => (false, form == ConfigForm::Intentions, false),
             Self::Health | Self::HealthInvalidPassing => (true, false, true),
@@ -269,6 +273,7 @@ impl Form {
                 | Answer::Execution(None)
                 | Answer::Autopilot(_)
                 | Answer::Change(_)
+                | Answer::Changes(_)
                 | Answer::Json(_)
                 | Answer::ServiceRoots(_)
                 | Answer::Acl(_)

@@ -21,6 +21,7 @@ mod autopilot;
 mod autopilot_zones;
 mod ca;
 mod catalog;
+mod changes;
 mod config;
 mod coordinate;
 mod datacenters;

@@ -143,6 +143,8 @@ pub struct Settings {
     pub idle_timeout: Duration,
     /// How long a client may stall while sending its body or reading its answer.
     pub stall_timeout: Duration,
+    /// How often a quiet stream of changes gets a keep-alive. Many proxies give up after 30 s, and our client after 60 s.
+    pub keep_alive_interval: Duration,
     /// How long a client may take in total to send a body.
     pub read_timeout: Option<Duration>,
     /// How long a client may take in total to read an answer. The wait of a blocking query doesn't count.
@@ -188,6 +190,7 @@ impl Default for Settings {
             head_timeout: Duration::from_secs(10),
             idle_timeout: Duration::from_secs(600),
             stall_timeout: Duration::from_secs(60),
+            keep_alive_interval: Duration::from_secs(15),
             read_timeout: None,
             write_timeout: None,
             serves_dns: false,

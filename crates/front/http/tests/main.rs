@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "tests start their own tasks")]
 
 mod blocking;
+mod changes;
 mod golden;
 mod http2;
 mod limits;

@@ -17,7 +17,8 @@ use crate::redact::{PatternLength, Redactor, Tokens};
 const PATH_BYTES_MAX: usize = 2_048;
 /// Any text other than the path is cut at this length.
 const TEXT_BYTES_MAX: usize = 256;
-/// How many values of a repeated parameter are shown. Routes refuse more tags and more metadata than this.
+/// How many values of a repeated parameter are shown. Routes refuse more tags and more metadata than this. Only
+/// `/v1/changes` takes more prefixes and services, and its event is then marked as truncated.
 const VALUES_MAX: usize = 64;
 
 /// What stays escaped in a path.

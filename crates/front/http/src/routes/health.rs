@@ -7,7 +7,6 @@ use super::Action;
 use super::narrowing::{self, Instances};
 use crate::ask::Ask;
 use crate::call::Call;
-use crate::go;
 use crate::render::Form;
 use crate::reply::Refused;
 
@@ -41,13 +40,8 @@ pub(super) fn ask_state(call: &Call) -> Result<Ask, Refused> {
 fn ask_service(call: &Call, reach: Reach, instances: Instances) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
-    let parameters = &call.parameters;
     let service = call.named("Missing service name")?.into();
-    let passing = match (parameters.has("passing"), &*parameters.first("passing")) {
-        (false, _) => Some(false),
-        (true, "") => Some(true),
-        (true, word) => go::parse_bool(word),
-    };
+    let passing = narrowing::passing(call);
     let query = HealthQuery {
         service,
         tags: narrowing::tags(call)?,

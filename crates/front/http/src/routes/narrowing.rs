@@ -1,10 +1,11 @@
-//! What narrows a list down: `filter`, `node-meta`, `tag` and `peer`.
+//! What narrows a list down: `filter`, `node-meta`, `tag`, `passing` and `peer`.
 
 use std::collections::BTreeMap;
 
 use quorate_protocol::{FilterText, NODE_META_MAX, NodeMeta, TAGS_MAX, Tags};
 
 use crate::call::Call;
+use crate::go;
 use crate::reply::Refused;
 
 /// Which instances of a service are asked for.
@@ -19,6 +20,15 @@ pub(super) enum Instances {
 /// Which instances `peer` asks for.
 pub(super) fn instances(call: &Call) -> Instances {
     if call.parameters.first("peer").is_empty() { Instances::Own } else { Instances::Unserved }
+}
+
+/// Whether only healthy instances are asked for; `None` if `passing` is not a boolean.
+pub(super) fn passing(call: &Call) -> Option<bool> {
+    match (call.parameters.has("passing"), &*call.parameters.first("passing")) {
+        (false, _) => Some(false),
+        (true, "") => Some(true),
+        (true, word) => go::parse_bool(word),
+    }
 }
 
 /// The filter as the client wrote it. It is parsed when the query is answered.

@@ -12,8 +12,8 @@ use super::Needs::{self, Cluster, Nothing, Own, Sees, To};
 use super::acl::{login, own, read, write};
 use super::mesh::{self, NO_PEERING};
 use super::{
-    Verb, agent, agent_checks, agent_control, agent_health, agent_host, agent_metrics, agent_services, datacenters,
-    explain_dns, grid, inspect, migration,
+    Verb, agent, agent_checks, agent_control, agent_health, agent_host, agent_metrics, agent_services, changes,
+    datacenters, explain_dns, grid, inspect, migration,
 };
 use super::{
     authorize, autopilot, ca, catalog, config, coordinate, event, health, intentions, keyring, kv, pool, query, raft,
@@ -160,8 +160,9 @@ const SERVED: &[Entry] = &[
     ("/v1/txn", &[put(To(Key, Write), run!(txn::put))]),
 ];
 
-/// Our own, for the web UI.
+/// Our own, for the web UI and other programs.
 const FOR_UI: &[Entry] = &[
+    ("/v1/changes", &[get(Sees(Key), run!(changes::get))]),
     ("/v1/explain/dns/", &[get(Sees(Service), run!(explain_dns::explain))]),
     ("/v1/grid/", &[get(To(Key, Read), run!(grid::get)), put(To(Key, Write), run!(grid::put))]),
     ("/v1/grids", &[get(Sees(Key), run!(grid::list))]),
