@@ -305,3 +305,39 @@ fn output_of_handlers_is_logged_up_to_a_limit_and_failures_do_not_end_the_watch(
         );
     }
 }
+
+#[test]
+fn lists_are_the_same_with_changes_and_with_blocking_queries() {
+    for (name, blocked, polls) in [("changes", "/v1/snapshot", "/v1/changes"), ("fallback", "/v1/changes", "recurse")] {
+        let dir = WatchDir::new(name);
+        let keys = format!("echo $CONSUL_INDEX >>{}; {}", dir.path("indices"), dir.appends_to("keys"));
+        dir.configure(&[
+            ("type = \"keyprefix\" prefix = \"/p/\"", keys),
+            ("type = \"service\" service = \"web\"", dir.appends_to("web")),
+        ]);
+        let rule = format!("-hcl=http_config {{ block_endpoints = [\"{blocked}\"] }}");
+        let agent = Agent::start(&["-dev", &rule, &format!("-config-file={}", dir.path("agent.hcl"))]);
+        assert_eq!(dir.lines("keys", 1), ["null"]);
+        assert_eq!(dir.lines("web", 1), ["[]"]);
+        let mut log = agent.send("GET", "/v1/agent/monitor?loglevel=debug", "");
+        until(&mut log, "200 OK");
+
+        let steps = [("PUT", "b", "p/b"), ("PUT", "a", "p/a p/b"), ("DELETE", "b", "p/a"), ("DELETE", "a", "")];
+        for (run, (method, key, expected)) in (1..).zip(steps) {
+            agent.ask(method, &format!("/v1/kv/p/{key}"), "");
+            let line = dir.lines("keys", run + 1).remove(run);
+            assert_eq!(Vec::from_iter(line.split('"').filter(|it| it.starts_with("p/"))).join(" "), expected);
+            assert_eq!(line == "null", expected.is_empty());
+            let header = format!("X-Consul-Index: {}\r\n", dir.lines("indices", run + 1).remove(run));
+            assert!(agent.ask("GET", "/v1/kv/p/?keys", "").contains(&header), "{name}: {header}");
+        }
+        for (run, (verb, node)) in (1..).zip([("register", "B"), ("register", "a"), ("deregister", "B")]) {
+            let rest = if verb == "register" { r#","Address":"<a>","Service":{"Service":"web"}"# } else { "" };
+            agent.ask("PUT", &format!("/v1/catalog/{verb}"), &format!(r#"{{"Node":"{node}"{rest}}}"#));
+            let answer = agent.ask("GET", "/v1/health/service/web", "");
+            let expected = quorate_json::whitespace::compact(answer.split_once("\r\n\r\n").unwrap().1.as_bytes());
+            assert_eq!(dir.lines("web", run + 1).remove(run), String::from_utf8_lossy(&expected), "{name}");
+        }
+        until(&mut log, polls);
+    }
+}

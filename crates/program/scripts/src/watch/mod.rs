@@ -2,8 +2,9 @@
 //!
 //! A [`Question`] is the query, with the parameters of Consul's watches. A [`Plan`] sends it with the API's client and
 //! returns only changes. The `watch` command runs one; the agent runs those in its configuration against its own
-//! listener.
+//! listener. For a prefix or a service it fetches only what has changed, if the agent can do that.
 
+mod mirror;
 mod plan;
 mod question;
 

@@ -6,6 +6,7 @@ use quorate_api::client::{Client, Query};
 use tokio::time::{Instant, sleep};
 
 use super::Question;
+use super::mirror::Mirror;
 use super::question::Answered;
 
 /// How long to wait after the first failure. The wait grows with each further one, up to the maximum, as in Consul.
@@ -13,6 +14,10 @@ const RETRY: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_secs(180);
 /// An agent that has just started is still looking for its servers, so a new watch asks this often, for up to [`RETRY`].
 const RETRY_AT_START: Duration = Duration::from_millis(100);
+/// After `/v1/changes` has failed, a watch uses blocking queries for this long. The servers may be upgraded meanwhile.
+const FALLBACK: Duration = Duration::from_secs(60);
+/// Only the text of an error says this.
+const NO_LEADER: &str = "No cluster leader";
 
 /// An answer that differs from the last one that was reported.
 pub struct NewAnswer {
@@ -33,12 +38,14 @@ pub struct Plan {
     failures: u32,
     seen: Option<String>,
     last_event: Option<String>,
+    mirror: Option<Mirror>,
+    fell_back_at: Option<Instant>,
 }
 
 impl Plan {
     /// A watch that has seen no answer yet.
     pub fn new(client: Client, question: Question, query: Query) -> Self {
-        Self { client, question, query, failures: 0, seen: None, last_event: None }
+        Self { client, question, query, failures: 0, seen: None, last_event: None, mirror: None, fell_back_at: None }
     }
 
     /// Waits for a change. The first answer counts as one. `failed` is called for each failure, with the time until the
@@ -48,9 +55,7 @@ impl Plan {
         loop {
             match self.next().await {
                 Ok(news) => return news,
-                Err(problem)
-                    if self.seen.is_none() && began.elapsed() < RETRY && problem.contains("No cluster leader") =>
-                {
+                Err(problem) if self.seen.is_none() && began.elapsed() < RETRY && problem.contains(NO_LEADER) => {
                     self.failures = 0;
                     sleep(RETRY_AT_START).await;
                 }
@@ -66,11 +71,13 @@ impl Plan {
     /// Waits for the next new answer. Returns the first failure instead of retrying.
     pub async fn next(&mut self) -> Result<NewAnswer, String> {
         loop {
-            let asked = self.question.ask(&self.client, &self.query).await;
+            let asked = self.ask().await;
             let Answered { index, hash, text } = asked.inspect_err(|_| {
                 self.failures += 1;
                 self.query.index = 0;
                 self.query.hash.clear();
+                self.mirror = None;
+                self.fell_back_at = None;
             })?;
             self.failures = 0;
             // If the index went back, the servers' state was replaced. An index of 0 would not wait at all.
@@ -83,6 +90,28 @@ impl Plan {
             self.seen = Some(text);
             return Ok(NewAnswer { index, json });
         }
+    }
+
+    /// Waits for the next answer. If the mirror fails, the blocking query takes over, and reports any error that lasts.
+    async fn ask(&mut self) -> Result<Answered, String> {
+        if self.mirror.is_none() && self.fell_back_at.is_none_or(|at| at.elapsed() >= FALLBACK) {
+            self.mirror = self.question.mirror(&self.client, &self.query);
+        }
+        if let Some(mirror) = &mut self.mirror {
+            let answered = match mirror.update().await {
+                // A new mirror may start at a server that is behind the last answer.
+                Ok(Some(index)) if index >= self.query.index => self.question.answer_from(mirror, index),
+                // A second query would wait for a leader all over again.
+                Err(error) if error.to_string().contains(NO_LEADER) => return Err(error.to_string()),
+                Ok(_) | Err(_) => None,
+            };
+            if let Some(answered) = answered {
+                return Ok(answered);
+            }
+            self.mirror = None;
+            self.fell_back_at = Some(Instant::now());
+        }
+        self.question.ask(&self.client, &self.query).await
     }
 }
 

@@ -1,9 +1,14 @@
 //! The query of a watch, and the format of its answers.
 
 use quorate_api::KvPair;
-use quorate_api::client::{Client, Query};
+use quorate_api::client::{Client, Query, Subscription};
 use quorate_json::whitespace::compact;
 use serde::Serialize;
+
+use super::mirror::Mirror;
+
+const KV_PATH: &str = "/v1/kv/";
+const SERVICE_PATH: &str = "/v1/health/service/";
 
 /// The parameters that say what to watch. Those that were not given are empty.
 #[derive(Clone, Debug, Default)]
@@ -81,7 +86,7 @@ impl Question {
             "service" => {
                 parameters.extend(subject.tags.iter().map(|tag| ("tag", tag.clone())));
                 parameters.extend(subject.passingonly.unwrap_or(false).then(|| ("passing", String::new())));
-                let path = format!("/v1/health/service/{}", required(&subject.service, "service")?);
+                let path = format!("{SERVICE_PATH}{}", required(&subject.service, "service")?);
                 (Kind::Plain, path, &["service", "tag", "passingonly", "filter"])
             }
             "checks" => {
@@ -127,6 +132,37 @@ impl Question {
         Ok(Answered { index, hash, text })
     }
 
+    /// An empty copy of the list; `None` unless the query is for a prefix or a service.
+    pub(super) fn mirror(&self, client: &Client, query: &Query) -> Option<Mirror> {
+        let mut subscription = Subscription::default();
+        let mut query = query.clone();
+        match self.kind {
+            Kind::KeyPrefix => subscription.prefixes.push(self.path.strip_prefix(KV_PATH)?.to_owned()),
+            Kind::Plain => subscription.services.push(self.path.strip_prefix(SERVICE_PATH)?.to_owned()),
+            Kind::Key | Kind::Event => return None,
+        }
+        for (name, value) in &self.parameters {
+            match *name {
+                "tag" => subscription.tags.push(value.clone()),
+                "passing" => subscription.only_passing = true,
+                "filter" => query.filter.clone_from(value),
+                "recurse" => {}
+                _ => return None,
+            }
+        }
+        Some(Mirror::new(client, &subscription, query))
+    }
+
+    /// What the query would return at this index; `None` if the copy can't be decoded.
+    pub(super) fn answer_from(&self, mirror: &Mirror, index: u64) -> Option<Answered> {
+        let json = mirror.json();
+        let text = match self.kind {
+            Kind::KeyPrefix if json == "[]" => "null".to_owned(),
+            _ => self.text(json.as_bytes()).ok()?,
+        };
+        Some(Answered { index, hash: String::new(), text })
+    }
+
     /// The answer in the format that handlers get, without whitespace.
     fn text(&self, body: &[u8]) -> Result<String, serde_json::Error> {
         if body == b"null" || matches!(self.kind, Kind::Plain | Kind::Event) {
@@ -163,7 +199,7 @@ impl Question {
 /// The path of a key or a prefix. A `/` before it is dropped, as `kv get` does: no key begins with one, but people type
 /// it.
 fn kv_path(key: &str) -> String {
-    format!("/v1/kv/{}", key.strip_prefix('/').unwrap_or(key))
+    format!("{KV_PATH}{}", key.strip_prefix('/').unwrap_or(key))
 }
 
 /// Refuses words that mean nothing for the type.
