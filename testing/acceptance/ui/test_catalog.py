@@ -5,6 +5,7 @@ import re
 import pytest
 from cluster import eventually
 from playwright.sync_api import expect
+from shop import Shop
 from tab import Tab
 
 MARKUP = "<img src=x onerror=alert(1)><script>alert(2)</script>"
@@ -23,6 +24,22 @@ def test_failure_moves_to_the_top_and_home_leads_to_its_reason(tab, shop):
     tab.sees("1 of 2")
     tab.click("1 passing")
     expect(tab.row("")).to_have_text([re.compile("a-1")])
+
+
+@pytest.mark.parametrize("name", ["followed", "polled"])
+def test_instances_come_as_changes_or_by_blocking_queries(tab: Tab, shop: Shop, name: str) -> None:
+    older_servers = re.compile(r"/v1/changes\?.*service=polled")
+    tab.page.route(older_servers, lambda route: route.fulfill(status=501))
+    shop.agent.register("c-2", name)
+    tab.open(f"services/{name}")
+    tab.sees("c-2")
+    shop.agent.register("c-1", name)
+    expect(tab.row("")).to_have_text([re.compile("c-1"), re.compile("c-2")])
+    for node in ("c-1", "c-2"):
+        shop.api("catalog/deregister", {"Node": node})
+    tab.sees("No instances")
+    tab.page.unroute(older_servers)
+    assert any(f"health/service/{name}" in url for url in tab.requests) == (name == "polled")
 
 
 @pytest.mark.parametrize("name", [MARKUP, "a/b?c#d%2F &'\"", "__proto__", "サービス"])

@@ -74,8 +74,9 @@ function cluster(name, entries) {
 /** A hook: all clusters, worst first. A grid's hosts form one too, but have their own page.
  * @returns {Live<ActorCluster[]>} */
 export function useActorClusters() {
+  const prefix = "quorate-actor/";
   /** @type {Live<Entry[]>} */
-  const live = useLive("kv/quorate-actor/", { recurse: true }, { blocking: true, missing: [] });
+  const live = useLive(`kv/${prefix}`, { recurse: true }, { blocking: true, missing: [], changes: { prefix } });
   const data = useMemo(() => {
     const byCluster = Map.groupBy(live.data ?? [], (entry) => KEY.exec(entry.Key)?.[1]);
     const clusters = [...byCluster].flatMap(([name, entries]) => (name ? cluster(name, entries) : []));

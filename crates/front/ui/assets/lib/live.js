@@ -3,6 +3,7 @@
 // Reads are stale reads, so they go on without a leader. After an error the last answer stays, with its time.
 
 import { ApiError, call, checked, isConnectOff, messageOf, parseJson, send, token } from "./api.js";
+import { Mirror } from "./mirror.js";
 import { route } from "./router.js";
 import { useLayoutEffect, useState } from "./view.js";
 
@@ -35,12 +36,48 @@ export const freshAt = ({ headers, answeredAt = Date.now() }) =>
 /**
  * @typedef {object} Options
  * @property {boolean} [blocking] Wait for changes on the server. For the large answers of a page.
+ * @property {Query} [changes] The same list in /v1/changes. With `blocking`, only what changes is fetched.
  * @property {number} [everyMs] How often to poll otherwise.
  * @property {unknown} [missing] The data to assume for a 404.
  * @property {unknown} [transaction] Reads by a transaction with these operations.
  * @property {(text: string) => unknown} [parse] For users' own JSON, in which "flags" are not those of a key.
  * @property {boolean} [reportsRepeats] Redraws even for the same answer, with its new time and headers.
  */
+
+const waitTime = () => `${document.hasFocus() ? WAIT_SECONDS : UNFOCUSED_WAIT_SECONDS}s`;
+
+/** @param {Call} request
+ * @param {string} index Empty if the request doesn't wait.
+ * @param {AbortSignal} stop */
+function sendInTime(request, index, stop) {
+  const timeout = AbortSignal.timeout(1000 * (TIMEOUT_SECONDS + (index ? WAIT_SECONDS : 0)));
+  return send(request, { signal: AbortSignal.any([stop, timeout]) });
+}
+
+/** Reports a list after each change, until it is aborted or fails. Returns the time and the headers of the last answer.
+ * It uses long polls, because an open stream would never give up its connection.
+ * @param {Query} list
+ * @param {AbortSignal} stop
+ * @param {(change: Live<any>) => void} report */
+async function followChanges(list, stop, report) {
+  const mirror = new Mirror();
+  let last = { answeredAt: 0, headers: new Headers() };
+  try {
+    while (!stop.aborted) {
+      const request = call("GET", "changes", { stale: true, ...list, index: mirror.eventId, wait: waitTime() });
+      const response = await checked(await sendInTime(request, mirror.eventId, stop));
+      const hasChanged = mirror.apply(await response.text());
+      const headers = new Headers(response.headers);
+      if (mirror.isFiltered) headers.set("X-Consul-Results-Filtered-By-ACLs", "true");
+      if (hasChanged && !stop.aborted) report({ data: mirror.list(), headers, error: undefined });
+      last = { answeredAt: Date.now(), headers };
+      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+    }
+  } catch {
+    // The servers may be older, or Consul's. The list's own route takes over, and reports any error that lasts.
+  }
+  return last;
+}
 
 /** Reports each new answer or error until it is aborted.
  * @param {string} path
@@ -51,7 +88,7 @@ export const freshAt = ({ headers, answeredAt = Date.now() }) =>
 async function follow(
   path,
   query,
-  { blocking, everyMs = POLL_MS, missing, transaction, reportsRepeats, parse = parseJson },
+  { blocking, changes, everyMs = POLL_MS, missing, transaction, reportsRepeats, parse = parseJson },
   stop,
   report,
 ) {
@@ -61,14 +98,14 @@ async function follow(
     stop.addEventListener("abort", () => (blockingQueries -= 1));
   }
   let [index, last, answeredAt, headers] = ["", "", 0, new Headers()];
+  if (blocks && changes) ({ answeredAt, headers } = await followChanges(changes, stop, report));
   while (!stop.aborted) {
     const askedAt = Date.now();
     let pauseMs;
     try {
-      const wait = index && `${document.hasFocus() ? WAIT_SECONDS : UNFOCUSED_WAIT_SECONDS}s`;
+      const wait = index && waitTime();
       const request = call(transaction ? "PUT" : "GET", path, { stale: true, ...query, index, wait }, transaction);
-      const timeout = AbortSignal.timeout(1000 * (TIMEOUT_SECONDS + (index ? WAIT_SECONDS : 0)));
-      const response = await send(request, { signal: AbortSignal.any([stop, timeout]) });
+      const response = await sendInTime(request, index, stop);
       const isMissing = response.status === (transaction ? 409 : 404) && missing !== undefined;
       const text = await (isMissing ? response : await checked(response)).text();
       headers = response.headers;

@@ -109,7 +109,7 @@ function instanceRow({ Node, Service, Checks }) {
 /** @param {{name: string}} props */
 function OneService({ name }) {
   /** @type {Live<Instance[]>} */
-  const instances = useLive(`health/service/${name}`, {}, { blocking: true });
+  const instances = useLive(`health/service/${name}`, {}, { blocking: true, changes: { service: name } });
   const { data: dns, error } = useDns(name);
   const rows = useMemo(() => worstFirst((instances.data ?? []).map(instanceRow)), [instances.data]);
   const list = () => html`
