@@ -145,16 +145,19 @@ impl Gossip {
         self.shared.pool.lock().or_abort().members().cloned().collect()
     }
 
-    /// Those of them that have this address.
+    /// The members that match, by name. `matches` runs while the members are locked, so it must not use this handle.
+    pub fn members_where(&self, matches: impl Fn(&Member) -> bool) -> Vec<Member> {
+        self.shared.pool.lock().or_abort().members().filter(|member| matches(member)).cloned().collect()
+    }
+
+    /// The number of members, including this one and those that are gone.
+    pub fn member_count(&self) -> usize {
+        self.shared.pool.lock().or_abort().members().len()
+    }
+
+    /// The members that have this address.
     pub fn members_at(&self, address: IpAddr) -> Vec<Member> {
-        self.shared
-            .pool
-            .lock()
-            .or_abort()
-            .members()
-            .filter(|member| member.address().ip() == address)
-            .cloned()
-            .collect()
+        self.members_where(|member| member.address().ip() == address)
     }
 
     /// A member.
@@ -174,7 +177,7 @@ impl Gossip {
     /// # async fn watch(gossip: quorate_gossip::Gossip) {
     /// let mut changes = gossip.changes();
     /// while changes.changed().await.is_ok() {
-    ///     println!("{} members", gossip.members().len());
+    ///     println!("{} members", gossip.member_count());
     /// }
     /// # }
     /// ```
@@ -243,8 +246,8 @@ impl Gossip {
         key: Option<&Key>,
         relay_factor: u8,
     ) -> Result<KeyReport, AskError> {
-        let members = self.members().into_iter().filter(|member| !member.is_gone());
-        let mut silent: BTreeSet<Name> = members.map(|member| member.name().clone()).collect();
+        let members = self.members_where(|member| !member.is_gone());
+        let mut silent: BTreeSet<Name> = members.iter().map(|member| member.name().clone()).collect();
         let mut report = KeyReport { members: silent.len(), ..KeyReport::default() };
         let name = question.name().to_owned();
         let payload = encode_key(key);

@@ -267,3 +267,15 @@ async fn only_a_member_that_was_in_a_pool_hears_earlier_events() {
         assert_eq!(newcomer.events.lock().unwrap().len(), expected);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn members_are_counted_and_filtered() {
+    let network = MemoryNetwork::new(1);
+    let mut machines = pool(&network, 3, |_| {}).await;
+    let crashed = machines[2].gossip().name().clone();
+    machines[2].crash();
+    wait("it is missed", || machines[0].count(Status::Failed) == 1).await;
+    let gossip = machines[0].gossip();
+    assert_eq!(gossip.member_count(), 3);
+    assert_eq!(gossip.members_where(|member| member.is_gone()), [gossip.member(&crashed).unwrap()]);
+}
