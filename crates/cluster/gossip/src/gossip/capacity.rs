@@ -29,6 +29,9 @@ pub(super) struct Capacity {
     pub(super) account: Arc<Account>,
     /// A permit for each large message that may be encoded or decoded.
     pub(super) large: Arc<Semaphore>,
+    /// A permit for each answer to an exchange that is being built. Otherwise every stream that waits for `large` would hold a copy of
+    /// the member table.
+    pub(super) exchanges: Semaphore,
 }
 
 impl Capacity {
@@ -38,6 +41,7 @@ impl Capacity {
             clients: Arc::new(Clients::new(STREAMS_PER_ADDRESS_MAX)),
             account: Account::new(HELD_BYTES_MAX, &Registry::default()),
             large: Arc::new(Semaphore::new(LARGE_AT_A_TIME)),
+            exchanges: Semaphore::new(LARGE_AT_A_TIME),
         }
     }
 }

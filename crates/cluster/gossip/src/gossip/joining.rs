@@ -9,8 +9,7 @@ use tokio::time::Instant;
 
 use super::owner::{JoinProblem, Previewed};
 use super::shared::Shared;
-use crate::pool::Pool;
-use crate::swim::{InvalidConfig, Refused};
+use crate::swim::InvalidConfig;
 use crate::wire::message::{Exchange, Name};
 use crate::wire::serf::Tags;
 use crate::wire::stream::Frame;
@@ -52,11 +51,6 @@ impl Shared {
         Ok(Previewed::sample(&self.send_exchange(with, nothing).await?))
     }
 
-    /// Asks the owner about the other side of an exchange.
-    pub(super) fn admit_pool(&self, pool: &Pool, remote: &Exchange) -> Result<(), Refused> {
-        self.owner.admit_pool(&Previewed::sample(remote), &mut pool.members())
-    }
-
     pub(super) fn ensure_tags(&self, tags: Tags) -> Result<(), InvalidConfig> {
         self.with_pool(|pool, now| {
             let is_same = pool.member(&self.name).is_some_and(|me| me.tags() == tags);
@@ -92,8 +86,9 @@ impl Shared {
         if self.is_from_itself(&answer) {
             return Err(JoinProblem::Itself);
         }
+        let sample = Previewed::sample(&answer);
         self.with_pool(|pool, now| {
-            self.admit_pool(pool, &answer)?;
+            self.owner.admit_pool(&sample, &mut pool.members())?;
             if is_join { pool.join(now, &answer) } else { pool.merge(now, &answer) }
         })?;
         self.metrics.exchange_time.record_duration(begun.elapsed());

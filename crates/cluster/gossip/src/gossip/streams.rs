@@ -11,8 +11,9 @@ use quorate_base::network::{Accepted, Listener, Stream};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{sleep, timeout};
 
+use super::owner::Previewed;
 use super::shared::{Shared, Warning};
-use crate::wire::message::{Message, Name, Ping};
+use crate::wire::message::{Exchange, Message, Name, Ping};
 use crate::wire::stream::{self, Frame, ReceiveError, Sealed, Turn};
 use crate::wire::{Dropped, Unsendable};
 
@@ -98,40 +99,54 @@ impl Shared {
             Err(error) => Err(error.into()),
         };
         match request {
-            Ok(request) => {
-                let Some(answer) = self.answer_request(from, request) else { return Ok(()) };
-                self.send(stream, answer, Turn::Answer).await
-            }
+            Ok(request) => self.answer_request(stream, from, request).await,
             Err(RequestError::Dropped(reason)) => self.refuse(stream, from, &reason).await,
             Err(error) => Err(error),
         }
     }
 
-    fn answer_request(&self, from: SocketAddr, request: Frame) -> Option<Frame> {
+    async fn answer_request(
+        &self,
+        stream: &mut dyn Stream,
+        from: SocketAddr,
+        request: Frame,
+    ) -> Result<(), RequestError> {
         match request {
-            Frame::Ping(ping) => match self.with_pool(|pool, _| pool.answer_by_stream(&ping))? {
-                Message::Ack { sequence, .. } => Some(Frame::Ack { sequence }),
-                _ => None,
+            Frame::Ping(ping) => match self.with_pool(|pool, _| pool.answer_by_stream(&ping)) {
+                Some(Message::Ack { sequence, .. }) => self.send(stream, Frame::Ack { sequence }, Turn::Answer).await,
+                _ => Ok(()),
             },
-            Frame::Exchange(remote) => Some(self.with_pool(|pool, now| {
-                match self.admit_pool(pool, &remote).and_then(|()| pool.merge(now, &remote)) {
-                    // After the merge, so that the other side learns if it is considered dead.
-                    Ok(()) => Frame::Exchange(pool.exchange(remote.is_join)),
-                    Err(refused) => {
-                        let write = |suppressed| {
-                            tracing::warn!("refused to exchange members with {from}: {refused}{suppressed}")
-                        };
-                        self.warnings.write(now, Warning::Refused, write);
-                        Frame::Error(refused.to_string())
-                    }
-                }
-            })),
+            Frame::Exchange(remote) => {
+                let answer = self.answer_exchange(from, remote).await?;
+                self.write(stream, &answer).await
+            }
             Frame::User(message) => {
                 self.with_pool(|pool, now| pool.receive(now, from, &[Message::User(message)]));
-                None
+                Ok(())
             }
-            Frame::Ack { .. } | Frame::Error(_) => None,
+            Frame::Ack { .. } | Frame::Error(_) => Ok(()),
         }
+    }
+
+    /// Returns the sealed answer. The merge comes first, so that the other side learns if it is considered dead.
+    async fn answer_exchange(&self, from: SocketAddr, remote: Exchange) -> Result<Vec<u8>, RequestError> {
+        let is_join = remote.is_join;
+        // This reads the tags of all members, so the pool is not locked yet.
+        let sample = Previewed::sample(&remote);
+        let merged = self.with_pool(|pool, now| {
+            self.owner.admit_pool(&sample, &mut pool.members())?;
+            pool.merge(now, &remote)
+        });
+        // Decoded requests are charged to no account, so they must not wait.
+        drop((remote, sample));
+        if let Err(refused) = merged {
+            let write = |suppressed| tracing::warn!("refused to exchange members with {from}: {refused}{suppressed}");
+            self.warnings.write(self.now(), Warning::Refused, write);
+            return self.seal(Frame::Error(refused.to_string()), Turn::Answer).await;
+        }
+        let _permit = self.capacity.exchanges.acquire().await;
+        let answer = self.with_pool(|pool, _| pool.exchange(is_join));
+        self.seal(Frame::Exchange(answer), Turn::Answer).await
     }
 
     /// Tells the other side why its request can't be read. If the keys don't match, it can't read this either, but that
@@ -166,8 +181,12 @@ impl Shared {
 
     async fn send(&self, stream: &mut dyn Stream, frame: Frame, turn: Turn) -> Result<(), RequestError> {
         let bytes = self.seal(frame, turn).await?;
+        self.write(stream, &bytes).await
+    }
+
+    async fn write(&self, stream: &mut dyn Stream, bytes: &[u8]) -> Result<(), RequestError> {
         self.metrics.stream_bytes_sent.add(bytes.len() as f64);
-        stream.write_all(&bytes).await.map_err(RequestError::Broken)?;
+        stream.write_all(bytes).await.map_err(RequestError::Broken)?;
         stream.flush().await.map_err(RequestError::Broken)
     }
 
