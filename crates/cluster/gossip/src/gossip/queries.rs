@@ -4,8 +4,9 @@ use tokio::sync::mpsc;
 
 use crate::pool::{QueryId, Response};
 
-/// The maximum number of buffered answers per query. Any more are dropped and counted.
-pub(super) const ANSWERS_WAITING_MAX: usize = 8_192;
+/// The maximum number of buffered answers per query. Any more are dropped and counted. Each of 10,000 members may
+/// send an ack and an answer at the same moment.
+pub(super) const ANSWERS_WAITING_MAX: usize = 32_768;
 
 /// The answers to a query, as they come.
 #[derive(Debug)]

@@ -1,6 +1,6 @@
 //! Join and leave intents of members we don't know yet. An intent may overtake the member's alive message.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::wire::message::Name;
@@ -9,8 +9,9 @@ use crate::wire::serf::LamportTime;
 /// An intent is kept this long. If it were forgotten while it still spreads, it would be news again.
 const KEPT_FOR: Duration = Duration::from_mins(5);
 
-/// The maximum number of members with such an intent. Beyond it, the oldest one is forgotten.
-const INTENTS_MAX: usize = 1_024;
+/// The maximum number of members with such an intent. Beyond it, the oldest one is forgotten. A pool of 10,000 that
+/// restarts has one for each member.
+const INTENTS_MAX: usize = 16_384;
 
 /// What a member means to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,34 +25,48 @@ pub(super) enum Intent {
 
 /// The last intent of each.
 #[derive(Default)]
-pub(super) struct Intents(BTreeMap<Name, (LamportTime, Intent, Duration)>);
+pub(super) struct Intents {
+    by_node: BTreeMap<Name, (LamportTime, Intent, Duration)>,
+    by_age: BTreeSet<(Duration, Name)>,
+}
 
 impl Intents {
     /// Remembers an intent. Returns whether it is news.
     pub(super) fn add(&mut self, now: Duration, node: &Name, time: LamportTime, intent: Intent) -> bool {
-        if self.0.get(node).is_some_and(|(known, ..)| time <= *known) {
+        if self.by_node.get(node).is_some_and(|(known, ..)| time <= *known) {
             return false;
         }
-        self.0.insert(node.clone(), (time, intent, now));
-        if self.0.len() > INTENTS_MAX {
-            let oldest = self.0.iter().min_by_key(|(_, (.., heard))| *heard).map(|(node, _)| node.clone());
-            oldest.and_then(|node| self.0.remove(&node));
+        self.take(node);
+        self.by_node.insert(node.clone(), (time, intent, now));
+        self.by_age.insert((now, node.clone()));
+        if self.by_node.len() > INTENTS_MAX {
+            self.forget_oldest();
         }
         true
     }
 
     /// The intent of a member that is now known.
     pub(super) fn take(&mut self, node: &str) -> Option<(LamportTime, Intent)> {
-        self.0.remove(node).map(|(time, intent, _)| (time, intent))
+        let (node, (time, intent, heard)) = self.by_node.remove_entry(node)?;
+        self.by_age.remove(&(heard, node));
+        Some((time, intent))
     }
 
     /// Forgets the old ones.
     pub(super) fn expire(&mut self, now: Duration) {
-        self.0.retain(|_, (.., heard)| now < *heard + KEPT_FOR);
+        while self.by_age.first().is_some_and(|(heard, _)| now >= *heard + KEPT_FOR) {
+            self.forget_oldest();
+        }
+    }
+
+    fn forget_oldest(&mut self) {
+        if let Some((_, node)) = self.by_age.pop_first() {
+            self.by_node.remove(&node);
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.by_node.is_empty()
     }
 }
 
@@ -75,12 +90,22 @@ mod tests {
     }
 
     #[test]
+    fn the_intents_of_a_large_pool_are_news_only_once() {
+        let mut intents = Intents::default();
+        for is_news in [true, false] {
+            for number in 0..10_000 {
+                assert_eq!(intents.add(Duration::ZERO, &format!("node-{number}").into(), 1, Intent::Join), is_news);
+            }
+        }
+    }
+
+    #[test]
     fn strangers_can_not_fill_the_memory() {
         let mut intents = Intents::default();
-        for number in 0..2_000 {
+        for number in 0..INTENTS_MAX as u64 + 976 {
             intents.add(Duration::from_millis(number), &format!("node-{number}").into(), 1, Intent::Join);
         }
-        assert_eq!(intents.0.len(), INTENTS_MAX);
+        assert_eq!([intents.by_node.len(), intents.by_age.len()], [INTENTS_MAX; 2]);
         assert!(intents.take("node-975").is_none() && intents.take("node-976").is_some());
     }
 }

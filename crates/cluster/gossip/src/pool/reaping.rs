@@ -39,7 +39,7 @@ impl Pool {
         }
         self.next_reaping = None;
         self.intents.expire(now);
-        let gone = self.members.values().map(|entry| entry.member.clone()).filter(Member::is_gone);
+        let gone = self.members().filter(|member| member.is_gone()).cloned();
         let is_over = |member: &Member| now.saturating_sub(member.since) > self.remembered_for(member);
         let (forgotten, remembered): (Vec<Member>, Vec<Member>) = gone.partition(is_over);
         for member in &forgotten {

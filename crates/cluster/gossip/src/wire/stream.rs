@@ -26,7 +26,7 @@ use crate::keyring::Keyring;
 pub use super::frame::Frame;
 
 /// The maximum number of bytes that one side sends, both as they are sent and decompressed. Memberlist refuses more
-/// when they are encrypted. That is enough for 100,000 members.
+/// when they are encrypted. That is enough for about 60,000 members with 200 bytes of tags.
 ///
 /// While a frame is opened, it takes up to six times as much memory, so only a few may be opened at a time.
 pub const BYTES_MAX: usize = 20 << 20;
