@@ -298,6 +298,7 @@ impl Pool {
             swim::Event::Failed(member) => self.hear_failed(now, &member.profile.node),
             swim::Event::Left(member) => self.hear_left(now, &member.profile.node),
             swim::Event::Reaped(member) => self.hear_reaped(&member.profile.node),
+            swim::Event::TableFull(node) => self.report(Report::TableFull(node)),
             swim::Event::Conflict { known, other } => self.hear_conflict(now, &known.node, known.address, other),
             swim::Event::RoundTrip { node, time, payload } => self.hear_round_trip(&node, time, &payload),
             swim::Event::Message(message) => self.hear_message(now, message),

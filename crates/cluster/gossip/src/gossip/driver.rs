@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::shared::{Shared, Warning, stopped};
 use crate::pool::{Asked, Effect, Member, QueryId, Report, Response};
+use crate::swim::MEMBERS_MAX;
 use crate::wire::codec;
 use crate::wire::message::Message;
 use crate::wire::packet;
@@ -141,6 +142,9 @@ impl Driver {
             Report::Failed(member) => self.hear_change(&member, "failed"),
             Report::Left(member) => self.hear_change(&member, "left"),
             Report::Reaped(member) => self.hear_change(&member, "is forgotten"),
+            Report::TableFull(node) => shared.warnings.write(shared.now(), Warning::TableFull, |suppressed| {
+                tracing::warn!("ignored member {node}: the pool is at its limit of {MEMBERS_MAX} members{suppressed}");
+            }),
             Report::Conflict { node, known, other } => {
                 shared.warnings.write(shared.now(), Warning::NameConflict, |suppressed| {
                     tracing::warn!("the members at {known} and {other} are both named {node}; rename one{suppressed}");

@@ -31,6 +31,8 @@ pub(super) enum Warning {
     Dropped,
     /// Members were refused.
     Refused,
+    /// There is no room for more members.
+    TableFull,
     /// Two members have the same name.
     NameConflict,
     /// The network returned an error.

@@ -22,6 +22,8 @@ pub enum Report {
     Left(Member),
     /// A member that was gone is forgotten.
     Reaped(Member),
+    /// This node was ignored, because the table is full of live members.
+    TableFull(Name),
     /// Two members claim the same name.
     Conflict {
         /// The name. It may be that of this member.

@@ -76,6 +76,8 @@ pub enum Event {
     Left(Member),
     /// A member that was gone is forgotten.
     Reaped(Member),
+    /// This node was ignored, because the table is full of live members.
+    TableFull(Name),
     /// Two members use the same name.
     Conflict {
         /// The one that we know. It may be this one.

@@ -58,7 +58,10 @@ impl Swim {
         }
         let now = moment(self.clock.now());
         let profile = (self.owner.keep)(alive);
-        let Some(place) = self.table.add(profile, alive.incarnation, now) else { return };
+        let Some(place) = self.table.add(profile, alive.incarnation, now) else {
+            self.counters.refused += 1;
+            return self.report(Event::TableFull(alive.node.clone()));
+        };
         self.counters.heard_alive += 1;
         self.welcome(place, alive, audience);
     }

@@ -226,6 +226,7 @@ fn a_full_table_has_room_only_in_place_of_the_gone() {
     let nodes = (0..MEMBERS_MAX).map(state).collect();
     table.swim.merge(table.now, &Exchange { is_join: true, nodes, user_state: Default::default() }).unwrap();
     assert_eq!(table.swim.present(), MEMBERS_MAX);
+    assert_eq!(table.hear("b", "alive x/1").last().unwrap(), "no room for x");
     table.hear("b", "dead node-7/1 by b");
     table.hear("b", "dead node-8/1 by b");
     assert!(table.hear("b", "alive x/1").ends_with(&["reaped node-7".into(), "joined x".into()]));

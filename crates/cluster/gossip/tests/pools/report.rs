@@ -48,6 +48,7 @@ impl World {
             Report::Failed(member) => format!("{} failed", member.name()),
             Report::Left(member) => format!("{} left", member.name()),
             Report::Reaped(member) => format!("{} is forgotten", member.name()),
+            Report::TableFull(node) => format!("no room for {node}"),
             Report::Conflict { node, known, other } => format!("{node} is at {known} and at {other}"),
             Report::NameLost => "lost its name".to_owned(),
             Report::RoundTrip(_) => return,

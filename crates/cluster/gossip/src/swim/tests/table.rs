@@ -147,6 +147,7 @@ fn report(event: Event) -> String {
         Event::Failed(member) => format!("failed {}", member.profile.node),
         Event::Left(member) => format!("left {}", member.profile.node),
         Event::Reaped(member) => format!("reaped {}", member.profile.node),
+        Event::TableFull(node) => format!("no room for {node}"),
         Event::Conflict { known, other } => format!("{} is at {} and at {other}", known.node, known.address),
         Event::Message(message) => format!("hears {message:?}"),
         Event::RoundTrip { node, time, payload } => format!("{node} took {time:?} {payload:?}"),
