@@ -118,10 +118,9 @@ impl Swim {
     fn next_in_order(&mut self) -> Option<usize> {
         // There are fewer than MEMBERS_MAX.
         let count = self.table.present() as u32;
-        // The first may be this member itself, but not both.
-        let mut next = || self.probes.order.next(count, &mut self.random) as usize;
-        let places = [next(), next()];
-        places.into_iter().find(|&place| !Arc::ptr_eq(&self.table.get(place).profile, &self.me))
+        // This member may be the last of one round and the first of the next.
+        let mut places = (0..3).map(|_| self.probes.order.next(count, &mut self.random) as usize);
+        places.find(|&place| !Arc::ptr_eq(&self.table.get(place).profile, &self.me))
     }
 
     pub(super) fn probe(&mut self, place: usize, stage: Stage) {

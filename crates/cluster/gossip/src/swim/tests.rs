@@ -305,3 +305,13 @@ fn a_member_that_is_alone_sleeps() {
     table.expect(&[("alive b/1", "joined b; spreads alive b/1")]);
     assert!(table.swim.deadline().is_some());
 }
+
+#[test]
+fn one_round_probes_every_member() {
+    let names: Vec<String> = (0..40).map(|number| format!("node-{number}")).collect();
+    let mut table = Table::with(&names.iter().map(String::as_str).collect::<Vec<_>>());
+    let log = table.pass(41_000);
+    for name in names {
+        assert!(log.contains(&format!("to n: ping {name}")), "{name} was skipped");
+    }
+}
