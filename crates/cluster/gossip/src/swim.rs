@@ -394,6 +394,7 @@ impl Swim {
             self.presence = Presence::Gone;
             self.report(Event::Departed);
         }
+        self.catch_up();
         // What became possible only now was not due before.
         self.due = self.next_due().map(|due| due.max(self.clock.now()));
     }

@@ -37,7 +37,7 @@ pub struct Config {
     /// Without confirmations, a suspect has this many times as long. 1 to 100; typically 6.
     pub suspicion_max_timeout_mult: u32,
     /// How often a member exchanges full state with a random other one, in a pool of up to 64 members. In larger pools
-    /// it is less often, so that the load stays the same. 1 s to 1 h; 30 s is typical.
+    /// it is less often, so that the load stays the same, unless gossip is behind. 1 s to 1 h; 30 s is typical.
     pub push_pull_interval: Duration,
     /// How long the dead still hear the news, in case they are not dead. 0 s to 1 h; 30 s is typical.
     pub gossip_to_the_dead_time: Duration,

@@ -15,6 +15,9 @@ use crate::wire::message::{Claim, Condition, Exchange, Name, NodeState};
 /// less frequent in proportion.
 const MEMBERS_AT_FULL_RATE: usize = 64;
 
+/// With this many queued rumours about members, gossip is behind: a datagram holds only about four alive messages.
+const BACKLOG_MIN: usize = 128;
+
 /// Why a remote pool can't merge with ours.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("member {node:?} at {address} is not accepted: {reason}")]
@@ -51,6 +54,8 @@ impl Swim {
             self.table.reserve(news.len());
             self.effects.reserve(news.len());
         }
+        // The newest rumour is sent first and dropped last, and that should be this member's refutation.
+        news.sort_by_key(|state| state.node.node == self.me.node);
         for state in news {
             self.hear_state(state, audience);
         }
@@ -111,6 +116,14 @@ impl Swim {
         let partner = self.pick(1, |entry| entry.condition == Condition::Alive).pop();
         if let Some(partner) = partner {
             self.effects.push_back(Effect::Exchange { with: partner.address, node: partner.node.clone() });
+        }
+    }
+
+    /// Brings the next exchange forward if gossip is behind, as it is after a mass restart.
+    pub(super) fn catch_up(&mut self) {
+        let latest = self.clock.now() + self.config.push_pull_interval;
+        if self.rumours.count(None) >= BACKLOG_MIN && self.next_exchange > latest {
+            self.next_exchange = latest - self.random.part_of(self.config.push_pull_interval / 2);
         }
     }
 

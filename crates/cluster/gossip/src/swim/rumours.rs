@@ -13,6 +13,10 @@ use crate::wire::message::{Message, Name};
 /// exchanges bring it to those who missed it.
 const RUMOURS_MAX: usize = 4_096;
 
+/// The maximum number of rumours about members. All other classes wait for them, and this many alive messages take over
+/// a minute to send. Exchanges carry the rest sooner.
+const MEMBERSHIP_RUMOURS_MAX: usize = 256;
+
 /// Up to this many rumours are considered for a packet. A queue of long ones would otherwise be searched for a short
 /// one.
 const CONSIDERED_MAX: usize = 64;
@@ -77,7 +81,8 @@ impl Rumours {
         {
             self.remove(rank);
         }
-        let is_full = self.count(class) >= RUMOURS_MAX;
+        let limit = if class.is_none() { MEMBERSHIP_RUMOURS_MAX } else { RUMOURS_MAX };
+        let is_full = self.count(class) >= limit;
         if is_full {
             self.remove_last(class);
         }
@@ -198,11 +203,11 @@ mod tests {
         rumours.add(None, None, event("old"), 3);
         next(&mut rumours, 1_000);
         rumours.add(Some(Class::Event), None, event("event"), 3);
-        for number in 1..RUMOURS_MAX {
+        for number in 1..MEMBERSHIP_RUMOURS_MAX {
             assert!(!rumours.add(None, None, event(&number.to_string()), 3));
         }
         assert!(rumours.add(None, None, event("new"), 3));
-        assert_eq!((rumours.count(None), rumours.count(Some(Class::Event))), (RUMOURS_MAX, 1));
+        assert_eq!((rumours.count(None), rumours.count(Some(Class::Event))), (MEMBERSHIP_RUMOURS_MAX, 1));
         assert!(!rumours.in_order.values().any(|rumour| rumour.message == event("old")));
     }
 }

@@ -315,3 +315,29 @@ fn one_round_probes_every_member() {
         assert!(log.contains(&format!("to n: ping {name}")), "{name} was skipped");
     }
 }
+
+#[test]
+fn exchanges_are_frequent_only_while_gossip_is_behind() {
+    let mut table = Table::with(&["b"]);
+    let exchanges = |log: Vec<String>| log.iter().filter(|line| line.starts_with("exchange")).count();
+    for number in 0..2_000 {
+        table.hear("b", &format!("alive node-{number}/1"));
+    }
+    table.until("exchange");
+    for number in 0..2_000 {
+        table.hear("b", &format!("alive node-{number}/2"));
+    }
+    assert!(exchanges(table.pass(30_000)) > 0);
+    table.pass(90_000);
+    assert_eq!(exchanges(table.pass(600_000)), 0);
+}
+
+#[test]
+fn a_large_merge_does_not_crowd_out_a_refutation() {
+    let mut table = Table::with(&["b"]);
+    let state = |number| NodeState { node: alive(&format!("node-{number}"), 1), condition: Condition::Alive };
+    let mut nodes = vec![NodeState { node: alive("me", 1), condition: Condition::Dead }];
+    nodes.extend((0..5_000).map(state));
+    table.swim.merge(table.now, &Exchange { is_join: false, nodes, user_state: Default::default() }).unwrap();
+    assert!(table.pass(100).iter().any(|line| line.contains("alive me/2")));
+}
