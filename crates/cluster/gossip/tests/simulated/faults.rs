@@ -7,7 +7,12 @@ use quorate_gossip::swim::Swim;
 use quorate_gossip::wire::message::Condition;
 
 use crate::simulated::world::{Host, World, name};
-use crate::simulated::{DEATH_KNOWN_WITHIN, PAUSE_MAX};
+
+/// Members may pause for this long without being called dead.
+const PAUSE_MAX: Duration = Duration::from_secs(4);
+
+/// Everyone who runs knows of a death after this time.
+pub(crate) const DEATH_KNOWN_WITHIN: Duration = Duration::from_secs(10);
 
 /// A dead member starts again after this time, with an empty memory.
 const STARTS_AGAIN_AFTER: Duration = Duration::from_secs(25);
@@ -19,13 +24,15 @@ const ABSENCE_MIN: Duration = Duration::from_secs(15);
 pub(crate) struct Faults {
     /// The part of datagrams that are lost.
     pub(crate) loss: f64,
+    /// The part of pings over streams that fail.
+    pub(crate) stream_loss: f64,
     /// The time between deaths, between pauses, and between absences.
     pub(crate) every: Duration,
 }
 
 impl Faults {
     pub(crate) fn loss_only(loss: f64) -> Self {
-        Self { loss, every: Duration::MAX }
+        Self { loss, stream_loss: 0.0, every: Duration::MAX }
     }
 }
 
@@ -101,6 +108,10 @@ impl World {
 
     /// A member has heard that somebody is dead.
     pub(crate) fn heard_of_death(&mut self, listener: usize, host: usize) {
+        if host < self.restarted {
+            self.report.late_deaths += u64::from(self.hosts[host].swim.is_some());
+            return;
+        }
         let [about, by] = [host, listener].map(|host| &self.hosts[host]);
         // Whoever resumes after a pause hears the news of that time, which may be over.
         let was_gone = about.back >= by.paused && by.resumed + Duration::from_secs(1) >= self.now;
@@ -155,7 +166,9 @@ impl World {
     fn start_again(&mut self, host: usize) {
         let swim = self.start(host);
         self.hosts[host] = Host::new(swim, self.now);
-        let contact = (0..self.hosts.len()).cycle().skip(host + 1).find(|&other| self.hosts[other].runs());
+        let first = self.random.below(self.hosts.len() as u64) as usize;
+        let contact =
+            (first..self.hosts.len()).chain(0..first).find(|&other| other != host && self.hosts[other].runs());
         if let Some(contact) = contact {
             self.exchange(host, contact, true);
         }

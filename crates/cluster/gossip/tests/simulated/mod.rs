@@ -14,21 +14,16 @@ mod faults;
 mod queue;
 mod random;
 mod report;
+mod restart;
 mod world;
 
 use std::fmt::Display;
 use std::str::FromStr;
 use std::time::Duration;
 
-use self::faults::Faults;
+use self::faults::{DEATH_KNOWN_WITHIN, Faults};
 use self::report::Report;
 use self::world::World;
-
-/// Members may pause for this long without being called dead.
-const PAUSE_MAX: Duration = Duration::from_secs(4);
-
-/// Everyone who runs knows of a death after this time.
-const DEATH_KNOWN_WITHIN: Duration = Duration::from_secs(10);
 
 /// A number from the environment.
 fn setting<T: FromStr<Err: Display>>(name: &str, default: T) -> T {
@@ -55,7 +50,7 @@ fn deaths_are_known_to_all_soon_and_nobody_is_called_dead_who_is_not() {
     let seconds = setting("GOSSIP_SECONDS", 120);
     // Each death costs everyone some work, so in an hour there should not be many more than 60.
     let every = Duration::from_secs(setting("GOSSIP_FAULT_EVERY", 10));
-    let report = run(members, seconds, Faults { loss: 0.05, every });
+    let report = run(members, seconds, Faults { every, ..Faults::loss_only(0.05) });
     assert_eq!(report.false_deaths, 0);
     assert_eq!(report.unnoticed, 0);
     assert!(report.deaths > 0 && report.pauses > 0);
@@ -70,4 +65,12 @@ fn the_load_of_a_member_does_not_grow_with_their_number() {
     assert!(large.bytes <= small.bytes * 1.1, "{loads:?}");
     // In a pool of up to 64, exchanges are as frequent as configured.
     assert!(large.states <= 64.0 * 2.0 / 30.0 * 1.1, "{loads:?}");
+}
+
+#[test]
+fn a_mass_restart_settles() {
+    let mut world = World::new(60, Faults { stream_loss: 0.04, ..Faults::loss_only(0.01) }, 1);
+    let settled = world.restart(40, Duration::from_secs(20), Duration::from_secs(60));
+    assert!(settled.is_some());
+    assert_eq!(world.report.false_deaths, 0);
 }

@@ -26,7 +26,9 @@ impl<T> Queue<T> {
         self.heap.push(Reverse((at.as_nanos() as u64, place)));
     }
 
-    pub(crate) fn next(&mut self) -> Option<(Duration, T)> {
+    /// Takes the next item, unless it comes after `end`.
+    pub(crate) fn next(&mut self, end: Duration) -> Option<(Duration, T)> {
+        self.heap.peek().filter(|Reverse((at, _))| Duration::from_nanos(*at) <= end)?;
         let Reverse((at, place)) = self.heap.pop()?;
         self.free.push(place);
         Some((Duration::from_nanos(at), self.items[place as usize].take()?))

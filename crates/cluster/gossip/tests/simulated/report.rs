@@ -12,6 +12,8 @@ pub(crate) struct Report {
     pub(crate) pauses: u32,
     /// How often somebody was called dead who was not, by any member.
     pub(crate) false_deaths: u32,
+    /// How often a member of a mass restart was called dead when it was back already, by any member.
+    pub(crate) late_deaths: u64,
     /// How often a member still did not know of a death when everyone should.
     pub(crate) unnoticed: u32,
     /// The longest time until the first member knew of a death, and until the last one did.

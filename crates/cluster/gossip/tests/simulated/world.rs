@@ -83,6 +83,8 @@ pub(crate) struct World {
     pub(crate) random: Random,
     pub(crate) faults: Faults,
     pub(crate) report: Report,
+    /// The hosts below this number are part of a mass restart.
+    pub(crate) restarted: usize,
     queue: Queue<What>,
     config: Arc<Config>,
     owner: Arc<Owner>,
@@ -92,7 +94,7 @@ pub(crate) fn name(host: usize) -> String {
     format!("node-{host}")
 }
 
-fn address(host: usize) -> SocketAddr {
+pub(crate) fn address(host: usize) -> SocketAddr {
     (Ipv4Addr::from(0x0a00_0000 + host as u32), 8301).into()
 }
 
@@ -122,6 +124,7 @@ impl World {
             random: Random::new(seed),
             faults,
             report: Report { members, ..Report::default() },
+            restarted: 0,
             queue: Queue::new(),
             config: Arc::default(),
             owner: sharing_owner(members),
@@ -144,8 +147,9 @@ impl World {
         Swim::new(self.config.clone(), self.owner.clone(), &description(host), seed, self.now).unwrap()
     }
 
-    pub(crate) fn run(&mut self, time: Duration) {
-        while let Some((at, what)) = self.queue.next().filter(|(at, _)| *at <= time) {
+    /// Runs until `time`.
+    pub(crate) fn advance(&mut self, time: Duration) {
+        while let Some((at, what)) = self.queue.next(time) {
             self.now = at;
             self.report.events += 1;
             match what {
@@ -154,6 +158,12 @@ impl World {
                 What::Fault(fault) => self.happen(fault),
             }
         }
+        self.now = time;
+    }
+
+    /// Runs until `time`, and completes the report.
+    pub(crate) fn run(&mut self, time: Duration) {
+        self.advance(time);
         self.report.time = time;
         let living = self.hosts.iter().filter_map(|host| host.swim.as_ref());
         self.report.suspicions += living.map(|swim| swim.counters().suspected).sum::<u64>();
@@ -210,7 +220,7 @@ impl World {
         match arrival {
             Arrival::Datagram { from, messages } => swim.receive(now, address(from as usize), &messages),
             Arrival::PingByStream { from, sequence, until } => {
-                if now < until {
+                if now < until && !self.random.happens(self.faults.stream_loss) {
                     self.send(from as usize, Arrival::AnswerByStream { sequence });
                 }
             }
