@@ -76,6 +76,7 @@ impl Cache {
         }
         self.instances += entry.instances.len();
         entry.changed = changed;
+        entry.instances.shrink_to(2 * entry.instances.len());
         (self.instances <= INSTANCES_MAX).then_some(())
     }
 

@@ -14,6 +14,8 @@ use crate::store::watch::Watch;
 
 /// An answer's overhead beyond its query and its entries: the watch and the table slot.
 const ANSWER_BYTES: usize = 512;
+/// Bases get this many times the memory of current answers, so that a summary of 200,000 instances fits.
+const BASES_FACTOR: usize = 5;
 
 /// The table of cached answers.
 pub(crate) struct AnswerCache {
@@ -28,9 +30,12 @@ struct Entry {
 }
 
 impl AnswerCache {
-    /// Roughly this many bytes of current answers at most, and as many of bases; with 0 it keeps nothing.
+    /// Roughly this many bytes of current answers at most; with 0 it keeps nothing.
     pub(crate) fn new(bytes_max: usize) -> Self {
-        Self { current: Mutex::new(Generations::new(bytes_max)), bases: Mutex::new(Generations::new(bytes_max)) }
+        Self {
+            current: Mutex::new(Generations::new(bytes_max)),
+            bases: Mutex::new(Generations::new(BASES_FACTOR * bytes_max)),
+        }
     }
 
     /// An earlier answer to a query.

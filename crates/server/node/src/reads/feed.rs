@@ -6,9 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_protocol::feed::Batch;
-use quorate_protocol::{
-    Answer, Answered, Ask, Consistency, Freshness, Indexed, Query, Refusal, Reply, Request, Served,
-};
+use quorate_protocol::{Answer, Answered, Ask, Consistency, Indexed, Query, Refusal, Reply, Request, Served};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
@@ -16,7 +14,7 @@ use super::asked::{Asked, Evaluated};
 use super::blocking::{Ended, while_fresh};
 use super::{Reads, evaluation};
 use crate::routing::LeaderWait;
-use crate::store::watch::Watch;
+use crate::store::watch::{Watch, Woken};
 
 /// Answers a [`Query::Changes`].
 pub(super) async fn ask(
@@ -26,14 +24,13 @@ pub(super) async fn ask(
     leader_wait: LeaderWait,
 ) -> Result<Served, Refusal> {
     let consistency = ask.consistency;
-    let cursor = ask.query.cursor();
     // A subscriber never goes back in time. If it is ahead of the leader, too, it comes from a different cluster.
-    let is_ahead = cursor.is_some_and(|cursor| cursor.is_ahead_of(&reads.store.published()));
+    let is_ahead = ask.query.cursor().is_some_and(|cursor| cursor.is_ahead_of(&reads.store.published()));
     let needed = if is_ahead && consistency != Consistency::Consistent { Consistency::Default } else { consistency };
     let freshness = reads.role.ready(needed, leader_wait).await?;
     let asked = reads.asked(&request.caller, ask.query.clone()).await?;
-    let Some(wait) = ask.wait.filter(|_| cursor.is_some()) else {
-        return Ok(Served::Now(answer(reads, asked, freshness).await));
+    let Some(wait) = ask.wait.filter(|_| asked.query.cursor().is_some()) else {
+        return Ok(Served::Now(counted(reads, reads.answer(asked, freshness).await?.into_answered()?)));
     };
     let deadline = Instant::now() + while_fresh(wait, consistency, freshness).at_most;
     let permit = reads.parked.take_permit(request.client)?;
@@ -55,14 +52,17 @@ pub(super) async fn ask(
     })))
 }
 
-/// Answers without waiting. A cached snapshot gets a new cursor, because its own may be too old to continue at.
-async fn answer(reads: &Arc<Reads>, asked: Asked, freshness: Freshness) -> Result<Reply, Refusal> {
+/// A cached snapshot with a new cursor, because its own may be too old to continue at.
+pub(super) fn cached_snapshot(reads: &Reads, asked: &Asked) -> Option<Arc<Indexed>> {
+    // The state comes first: the cache vouches for no later one.
     let state = reads.store.snapshot();
-    let mut answered = reads.answer(asked, freshness).await?.into_answered()?;
-    if answered.is_cached && !answered.content().batch()?.cursor.is_ahead_of(&state) {
-        answered = edited(reads, answered, |batch| batch.cursor = batch.cursor.moved_to(&state))?;
-    }
-    counted(reads, answered)
+    let cached = reads.cache.get(asked)?;
+    let renew = |batch: &mut Batch| {
+        if !batch.cursor.is_ahead_of(&state) {
+            batch.cursor = batch.cursor.moved_to(&state);
+        }
+    };
+    edited(&cached, renew).ok()
 }
 
 struct Subscriber {
@@ -85,7 +85,9 @@ impl Subscriber {
                 biased;
                 () = sleep_until(deadline) => return Ok(Ended::Nothing),
                 _ = self.nudges.changed() => return Ok(Ended::Nothing),
-                _ = self.watch.changed() => {}
+                woken = self.watch.changed() => if woken == Woken::Replaced {
+                    return Ok(Ended::Nothing);
+                },
             }
         }
     }
@@ -125,8 +127,8 @@ impl Subscriber {
         let Self { reads, evaluated, filtered, .. } = *self;
         let reply = reads.answer_after_wait(evaluated.asked, consistency, 0, ended, wait).await?;
         let mut answered = reply.into_answered()?;
-        if !filtered.is_empty() {
-            answered = edited(&reads, answered, |batch| {
+        if !filtered.is_empty() && !answered.content().batch()?.is_snapshot {
+            answered.answer = edited(&answered.answer, |batch| {
                 for (position, patch) in batch.patches.iter_mut().enumerate() {
                     patch.is_filtered = patch.is_filtered.or(filtered.get(&position).copied());
                 }
@@ -137,11 +139,10 @@ impl Subscriber {
 }
 
 /// An answer with a changed copy of its batch. The written rows are shared.
-fn edited(reads: &Reads, answered: Answered, edit: impl FnOnce(&mut Batch)) -> Result<Answered, Refusal> {
-    let mut batch = Box::new(answered.content().batch()?.clone());
+fn edited(answer: &Indexed, edit: impl FnOnce(&mut Batch)) -> Result<Arc<Indexed>, Refusal> {
+    let mut batch = Box::new(answer.answer.batch()?.clone());
     edit(&mut batch);
-    let answer = Indexed::new(answered.answer.index, Answer::Changes(batch)).counted(reads.workers.account());
-    Ok(Answered { answer: answer.into(), ..answered })
+    Ok(Arc::new(Indexed::new(answer.index, Answer::Changes(batch))))
 }
 
 fn counted(reads: &Reads, answered: Answered) -> Result<Reply, Refusal> {

@@ -118,9 +118,13 @@ impl Reads {
     }
 
     /// A query with the permissions of its caller, unless it is refused. The state must be fresh enough already.
-    async fn asked(&self, caller: &Caller, query: Query) -> Result<Asked, Refusal> {
+    async fn asked(&self, caller: &Caller, mut query: Query) -> Result<Asked, Refusal> {
         let permissions = self.acl.permissions_in_state(caller).await?;
         self.acl.check_query(&permissions, &query)?;
+        if let Query::Changes(subscription) = &mut query {
+            // Those who must start over share a cached snapshot.
+            subscription.cursor = subscription.usable_cursor(&self.store.published(), self.local.site(), &permissions);
+        }
         Ok(Asked { permissions, query })
     }
 
@@ -146,7 +150,11 @@ impl Reads {
             let (_, answer) = evaluation::answer(self, &evaluation::ready(self, asked).await?).await?;
             return Ok(Reply::Answered(Answered::new(answer, freshness)));
         }
-        if let Some(answer) = self.cache.get(&asked) {
+        let cached = match asked.query {
+            Query::Changes(_) => feed::cached_snapshot(self, &asked),
+            _ => self.cache.get(&asked),
+        };
+        if let Some(answer) = cached {
             self.store.metrics.answers_hit.increment();
             return Ok(Reply::Answered(Answered {
                 is_shared: true,

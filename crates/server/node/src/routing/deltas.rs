@@ -84,6 +84,8 @@ impl Deltas {
         if let Some(base) = known {
             match self.follow(&key, &ask, base).await {
                 Ok(Some(answered)) => return Ok(answered),
+                // A server evaluates a whole list once for all who wait for it.
+                Err(Refusal::Busy(_)) if ask.wait.is_some() => {}
                 Err(refusal) if !lacks_feed(&refusal) => return Err(refusal),
                 Ok(None) | Err(_) => {}
             }
@@ -102,7 +104,8 @@ impl Deltas {
         // Unless the copy is what the caller has seen, there may be news already.
         let wait = ask.wait.filter(|_| base.as_ref().is_some_and(|base| base.answer.index == seen));
         loop {
-            let Some(query) = ask.query.changes_after(base.as_ref().map(|base| base.cursor)) else { return Ok(None) };
+            let cursor = base.as_ref().map(|base| base.cursor);
+            let Some(query) = ask.query.changes_after(cursor) else { return Ok(None) };
             let for_batch = wait.map(|wait| Wait::for_batch(wait.at_most));
             let changes = Ask { query, consistency: ask.consistency, wait: for_batch, near: None };
             let answered = self.send(key.0.clone(), key.1.clone(), changes).await?.into_answered()?;
@@ -121,7 +124,10 @@ impl Deltas {
             if let Some((marks, mark)) = marks {
                 marks.note(mark, answer.index);
             }
-            return Ok(Some(Answered { answer, is_shared: true, ..answered }));
+            // They may also have changed between two requests.
+            let has_new_permissions =
+                answered.has_new_permissions || wait.and(cursor).is_some_and(|it| !it.has_scope_of(batch.cursor));
+            return Ok(Some(Answered { answer, is_shared: true, has_new_permissions, ..answered }));
         }
     }
 

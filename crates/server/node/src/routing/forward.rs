@@ -56,10 +56,6 @@ impl Forwarded {
         let (Some(marks), Body::Ask(ask)) = (route.marks().filter(|_| !self.is_remote()), &self.request.body) else {
             return self.first_reply().await;
         };
-        // A cursor is never sent twice, and servers make sure that they have reached it.
-        if ask.query.cursor().is_some() {
-            return self.first_reply().await;
-        }
         let mark = marks.of(&ask.query);
         let is_stale = matches!(ask.consistency, Consistency::Stale(_));
         let mut reply = self.first_reply().await?;

@@ -27,7 +27,9 @@ pub(crate) struct Mark {
 
 impl Marks {
     pub(crate) fn of(&self, query: &Query) -> Mark {
-        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(query);
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        // A subscription stays the same while its cursor moves.
+        let hash = if let Query::Changes(it) = query { hasher.hash_one(it.lists()) } else { hasher.hash_one(query) };
         Mark { hash, index: self.0.lock().or_abort().iter().find_map(|table| table.get(&hash).copied()).unwrap_or(0) }
     }
 

@@ -40,7 +40,7 @@ impl State {
         changes_max: usize,
     ) -> Option<Vec<ChangedInstance<'_>>> {
         let topic = Topic::health_of(reach, name);
-        if self.last_change(&topic) <= index {
+        if self.last_change(&topic).min(self.index()) <= index {
             return Some(Vec::new());
         }
         let mut changes = self.journal.after(topic, index).filter(|_| index >= self.header.restored)?;

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quorate_base::panics::contain;
-use quorate_protocol::{Indexed, Refusal, TooManyWatches, Wait};
+use quorate_protocol::{Answer, Indexed, Refusal, TooManyWatches, Wait};
 use quorate_state::Index;
 use tokio::time::Instant;
 
@@ -17,6 +17,8 @@ use crate::store::watch::{Watch, Woken};
 
 /// How long a query is followed after its last waiter has left. That is longer than a client takes to ask again.
 const LINGER: Duration = Duration::from_secs(2);
+/// How long to batch changes, per entry of a long summary. Every change in the catalog touches it.
+const COLLECT_PER_ENTRY: Duration = Duration::from_micros(2);
 
 /// Parks a query, or finds that the caller's answer is out of date. The node's state must already be as fresh as was
 /// asked for.
@@ -114,7 +116,12 @@ impl Driver {
             self.node.parked.abandon(&self.entry);
             return false;
         };
+        let summed_up =
+            (matches!(answer.answer, Answer::Summary(_)) && answer.answer.is_long()).then(|| answer.answer.entries());
         self.entry.update(answer, until, woken);
+        if let Some(entries) = summed_up {
+            tokio::time::sleep(COLLECT_PER_ENTRY * u32::try_from(entries).unwrap_or(u32::MAX)).await;
+        }
         true
     }
 

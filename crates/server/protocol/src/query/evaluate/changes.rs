@@ -65,7 +65,7 @@ impl Evaluator {
     pub fn is_update_long(&self, before: &Indexed, state: &State, site: Site<'_>, permissions: &Permissions) -> bool {
         match self.short_patch_rows(state, before.index, permissions) {
             Some(_) => before.answer.entries() > LONG_ENTRIES,
-            None => self.is_long(state, site, permissions),
+            None => self.query.is_list() || self.is_long(state, site, permissions),
         }
     }
 
@@ -99,11 +99,13 @@ impl Evaluator {
         site: Site<'_>,
         permissions: &Permissions,
     ) -> bool {
-        let cursor = subscription.cursor.filter(|it| it.is_valid_on(state, scope(subscription, site, permissions)));
+        let Some(cursor) = subscription.usable_cursor(state, site, permissions) else {
+            return !matches!(&self.lists[..], [only] if !only.is_long(state, site, permissions));
+        };
         let left = self.lists.iter().try_fold(LONG_CHANGES, |left, list| {
-            left.checked_sub(1 + list.short_patch_rows(state, cursor?.index, permissions)?)
+            left.checked_sub(1 + list.short_patch_rows(state, cursor.index, permissions)?)
         });
-        left.is_none() && !matches!(&self.lists[..], [only] if !only.is_long(state, site, permissions))
+        left.is_none()
     }
 
     /// How many rows a patch has to look at; `None` if there can be no patch, or it may take a long time.
@@ -172,6 +174,13 @@ impl Evaluator {
                 })
             }
         })
+    }
+}
+
+impl Subscription {
+    /// The cursor, unless it is for a different history, or for different lists or permissions.
+    pub fn usable_cursor(&self, state: &State, site: Site<'_>, permissions: &Permissions) -> Option<Cursor> {
+        self.cursor.filter(|cursor| cursor.is_valid_on(state, scope(self, site, permissions)))
     }
 }
 
