@@ -219,6 +219,8 @@ static HELP: &[(&str, &str)] = &[
     ("quorate.raft.leader_changes", "How often the cluster got a new leader."),
     ("quorate.raft.stalled", "1 while this server's disk hangs or it applies no entries, otherwise 0."),
     ("quorate.raft.term", "The newest election term."),
+    ("quorate.reads.delayed", "How often a read was queued because many arrived at once."),
+    ("quorate.reads.shed", "Reads that were refused because too many were queued."),
     ("quorate.requests.panicked", "Requests that hit a bug, and got an internal error."),
     ("quorate.snapshot.bytes", "Size of the newest snapshot in bytes."),
     ("quorate.watches.parked", "Watches waiting for a state change."),

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use quorate_protocol::{Consistency, Freshness};
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// How long the agent may take to notice that a server is down or has lost the leader. Callers that need a tighter
@@ -16,12 +17,15 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(5);
 
 /// When contact was lost, if it was. See the module documentation.
 #[derive(Default)]
-pub(crate) struct Contact(ArcSwapOption<Instant>);
+pub(crate) struct Contact {
+    lost_since: ArcSwapOption<Instant>,
+    regained: Notify,
+}
 
 impl Contact {
     /// When contact was lost. Lock-free, because DNS calls this for every query.
     pub(crate) fn lost_since(&self) -> Option<Instant> {
-        self.0.load().as_deref().copied()
+        self.lost_since.load().as_deref().copied()
     }
 
     /// The freshness of the views, if it satisfies `consistency`.
@@ -37,13 +41,22 @@ impl Contact {
     /// Records that a server responded.
     pub(crate) fn regain(&self) {
         if self.lost_since().is_some() {
-            self.0.store(None);
+            self.lost_since.store(None);
+            self.regained.notify_waiters();
+        }
+    }
+
+    /// Resolves when a server responds, or immediately if contact is not lost.
+    pub(crate) async fn regained(&self) {
+        let regained = self.regained.notified();
+        if self.lost_since().is_some() {
+            regained.await;
         }
     }
 
     /// Records that no server responded. Returns true if contact was not already lost.
     pub(crate) fn lose(&self) -> bool {
-        let before = self.0.compare_and_swap(&None::<Arc<Instant>>, Some(Arc::new(Instant::now())));
+        let before = self.lost_since.compare_and_swap(&None::<Arc<Instant>>, Some(Arc::new(Instant::now())));
         before.is_none()
     }
 }

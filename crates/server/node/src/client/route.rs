@@ -8,13 +8,13 @@ use quorate_consensus::{BoxFuture, NodeId};
 use quorate_protocol::{Body, Consistency, ReadError, Refusal, Reply, Request, StatusFreshness};
 use quorate_state::{FORMAT_FIRST, Format};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout};
 
 use super::contact::Contact;
 use crate::routing::throttle::{RequestRate, Source, Throttle, TokenStanding};
-use crate::routing::{Marks, Peers, Route, Router, Target};
+use crate::routing::{Marks, Peers, Route, Router, Target, backoff};
 
-/// The pause before retrying servers that did not answer.
+/// The first pause before retrying servers that did not answer.
 const RETRY: Duration = Duration::from_millis(250);
 
 pub(super) struct ToServers {
@@ -72,6 +72,10 @@ impl Route for ToServers {
         self.contact.lost_since()
     }
 
+    fn regained(&self) -> Option<BoxFuture<'_, ()>> {
+        Some(Box::pin(self.contact.regained()))
+    }
+
     fn format(&self) -> Format {
         self.peers.as_ref().map_or(FORMAT_FIRST, |peers| peers.format().min(self.format_newest))
     }
@@ -111,7 +115,7 @@ impl Route for ToServers {
     }
 }
 
-/// After each loss of contact, asks until a server answers. Ends with the route.
+/// After each loss of contact, asks until a server answers. Blocking queries wait for that. Ends with the route.
 pub(super) async fn reconnect(route: Weak<ToServers>, router: Weak<Router>, mut outages: mpsc::Receiver<()>) {
     while outages.recv().await.is_some() {
         let mut is_reported = false;
@@ -132,7 +136,10 @@ pub(super) async fn reconnect(route: Weak<ToServers>, router: Weak<Router>, mut 
                     "no server is reachable or there is no leader; serving DNS and stale queries from this agent's cache"
                 );
             }
-            sleep(RETRY).await;
+            // Without a server to ask, an attempt costs nothing.
+            let pause = route.target().map_or(RETRY, |_| router.jittered(RETRY + backoff(since.elapsed())));
+            // A different request may get through first.
+            let _ = timeout(pause, route.contact.regained()).await;
         }
     }
 }

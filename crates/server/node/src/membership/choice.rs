@@ -75,6 +75,19 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn agents_spread_out_again_when_a_server_returns() {
+        let random = quorate_base::Host::seeded(1).random;
+        let servers = [1, 2, 3].map(|id| Server { id: random.uuid(), ..server(id, 3) });
+        let choice = Choice::default();
+        let chosen = || choice.best(random.uuid(), &servers).expect("there are servers").id;
+        let share = || (0..900).filter(|_| chosen() == servers[0].id).count();
+        choice.avoid(servers[0].id, Fault::Unreachable);
+        assert_eq!(share(), 0);
+        tokio::time::sleep(AVOIDED_FOR).await;
+        assert!((200..400).contains(&share()));
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn servers_that_have_failed_take_turns() {
         let client = NodeId::from_u128(9);
         let servers: Vec<_> =

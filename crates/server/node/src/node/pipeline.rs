@@ -3,7 +3,8 @@
 //! 1. [`serve`](Node::serve) chooses the datacenter: the one that the request names, the primary, or this one.
 //! 2. [`choose_server`](Node::choose_server) tries this node, and forwards the request if that names a different one.
 //! 3. [`check_standby`](Node::check_standby) refuses on a server that doesn't have the data.
-//! 4. [`answer`](Node::answer) applies the rate limits. Then the part in charge checks the permissions, and replies.
+//! 4. [`answer`](Node::answer) applies the rate limits, and queues reads during overload. Then the part in charge
+//!    checks the permissions, and replies.
 //!
 //! A request that another server has forwarded enters at the third stage, so it is never forwarded again.
 
@@ -141,6 +142,11 @@ impl Node {
             && let Some(refusal) = self.limiter.refusal(request, &self.acl, is_leader)
         {
             return Served::Now(Err(refusal));
+        }
+        if let Some(server) = self.role.server()
+            && let Err(busy) = server.gate.admit(request).await
+        {
+            return Served::Now(Err(busy.into()));
         }
         match &request.body {
             Body::Ask(ask) => self.reads.ask(request, ask, wait).await,

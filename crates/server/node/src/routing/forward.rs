@@ -14,12 +14,18 @@ use quorate_consensus::{ProposeError, TransportError};
 use quorate_protocol::{
     Ask, Body, Consistency, Effect, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry, Wait, Waiting, message,
 };
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::{
-    Delivery, Fault, LATE, LeaderWait, Peers, Router, SendError, Target, Upstream, is_from_lost_server, next_try,
+    Delivery, Fault, LATE, LeaderWait, Peers, Router, SendError, Target, Upstream, backoff, is_from_lost_server,
+    next_try,
 };
 use crate::routing::calls::stream_kind;
+
+/// How long a blocking query waits for the agent's probe before it tries by itself. The probe may be rate limited.
+const PROBE_WAIT: Duration = Duration::from_secs(4);
+/// The longest pause of a blocking query after the probe has succeeded. Writes and session renewals go first.
+const RESUME_WITHIN: Duration = Duration::from_millis(100);
 
 /// A request that a different server answers.
 pub(crate) struct Forwarded {
@@ -81,7 +87,7 @@ impl Forwarded {
     async fn try_servers(&mut self) -> Result<Option<Reply>, Refusal> {
         let mut started = Instant::now();
         let mut failures = 0;
-        let mut limit = None;
+        let mut failing_since = None;
         let was_lost = self.router.route.lost_since().is_some_and(|since| since.elapsed() > LATE);
         let until = self.wait().map(|wait| started + wait.at_most);
         loop {
@@ -119,11 +125,11 @@ impl Forwarded {
             self.router.route.failed();
             if fault != Fault::Unreachable && until.is_some() && sent_at.elapsed() >= self.leader_wait.0 {
                 // The query was parked on a server that was up until a moment ago.
-                (started, limit) = (Instant::now(), None);
+                (started, failing_since) = (Instant::now(), None);
             }
             // Servers may refuse this request while they answer others, and each answer moves the router's deadline.
-            let limit = *limit.get_or_insert_with(|| Instant::now() + self.leader_wait.0);
-            let deadline = self.router.deadline(started, self.leader_wait).min(limit);
+            let since = *failing_since.get_or_insert_with(Instant::now);
+            let deadline = self.router.deadline(started, self.leader_wait).min(since + self.leader_wait.0);
             failures += 1;
             if (Instant::now() >= give_up.unwrap_or(deadline) || self.is_hopeless(started, failures))
                 && !self.router.route.ends_here()
@@ -131,12 +137,35 @@ impl Forwarded {
                 return Err(refusal);
             }
             next_try(deadline).await;
+            self.back_off(since.elapsed(), give_up.or(until).unwrap_or(deadline).min(deadline)).await;
             self.server = self.router.route.target().or(next);
             // The leader may be this server by now.
             if self.server.as_ref().is_some_and(|(id, _)| *id == self.router.local.id) {
                 return Ok(None);
             }
         }
+    }
+
+    /// Extends a client agent's pause between two attempts, at most until `deadline`. An agent may have thousands of
+    /// blocking queries, so those that need a leader leave the search for one to its probe.
+    async fn back_off(&self, failing_for: Duration, deadline: Instant) {
+        let Some(regained) = self.router.route.regained() else { return };
+        let after = |pause| deadline.min(Instant::now() + self.router.jittered(pause));
+        let pause = backoff(failing_for);
+        if self.waits_for_probe() {
+            if timeout_at(after(PROBE_WAIT), regained).await.is_ok() {
+                sleep_until(after(RESUME_WITHIN)).await;
+            }
+        } else if !pause.is_zero() {
+            // The next attempt follows either way.
+            let _ = timeout_at(after(pause), regained).await;
+        }
+    }
+
+    /// Whether this is a blocking query that can't succeed while the agent's probe fails.
+    fn waits_for_probe(&self) -> bool {
+        let Body::Ask(Ask { wait: Some(_), consistency, .. }) = &self.request.body else { return false };
+        !matches!(consistency, Consistency::Stale(_)) && !self.is_remote() && !self.router.uses_upstream()
     }
 
     /// Whether this is a read that has no time for another try, and has failed too often for a minority to be the

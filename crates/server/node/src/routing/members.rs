@@ -32,8 +32,8 @@ pub(crate) fn claims(gossip: &Gossip) -> Arc<[Server]> {
 
 /// The members with the role of a server, the most likely ones first.
 pub fn claimants(gossip: &Gossip) -> impl Iterator<Item = Member> {
-    let mut members = gossip.members();
-    members.retain(|member| member.has_tag(ROLE, SERVER) || member.has_tag(ROLE_AMONG_CONSUL, SERVER));
+    let mut members =
+        gossip.members_where(|member| member.has_tag(ROLE, SERVER) || member.has_tag(ROLE_AMONG_CONSUL, SERVER));
     members.sort_by_key(|member| (member.status != Status::Alive, Reverse(member.since)));
     members.into_iter().map(|member| Member::from(&member))
 }
@@ -61,7 +61,7 @@ pub fn allows_consul_agents(gossip: &Gossip) -> bool {
 
 /// Lets changes accumulate before the members are scanned again.
 pub async fn collect_changes(gossip: &Gossip) {
-    let members = u32::try_from(gossip.members().len()).unwrap_or(u32::MAX);
+    let members = u32::try_from(gossip.member_count()).unwrap_or(u32::MAX);
     tokio::time::sleep(COLLECT_PER_MEMBER * members).await;
 }
 

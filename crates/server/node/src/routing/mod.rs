@@ -5,6 +5,7 @@
 //! leader, and a client agent's to any server. From a server, a `link` leads on to other datacenters. A client
 //! agent's requests may go to an `upstream` of a different kind instead, by the same rules.
 
+mod backoff;
 pub(crate) mod calls;
 mod deltas;
 mod formats;
@@ -28,6 +29,7 @@ use quorate_state::Format;
 use tokio::time::Instant;
 
 pub(crate) use self::deltas::lacks_feed;
+pub(crate) use self::backoff::{backoff, jittered};
 pub(crate) use self::forward::decode;
 pub(crate) use self::marks::Marks;
 pub use self::peers::{Fault, Peers};
@@ -63,6 +65,9 @@ pub(crate) trait Route: Send + Sync + 'static {
 
     /// Since when there has been no working target; `None` while there is one.
     fn lost_since(&self) -> Option<Instant>;
+
+    /// Resolves once a target works. `None` if this route doesn't probe for one.
+    fn regained(&self) -> Option<BoxFuture<'_, ()>>;
 
     /// A format that every target can read.
     fn format(&self) -> Format;
@@ -120,6 +125,11 @@ pub(crate) struct Timeouts {
 impl Router {
     pub(crate) fn new(local: Arc<Local>, route: Arc<dyn Route>, Links { peers, timeouts }: Links) -> Self {
         Self { local, route, peers, timeouts }
+    }
+
+    /// See [`jittered`].
+    pub(crate) fn jittered(&self, pause: Duration) -> Duration {
+        jittered(&self.local.host, pause)
     }
 
     pub(crate) fn route(&self) -> &dyn Route {

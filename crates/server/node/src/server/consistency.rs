@@ -114,7 +114,11 @@ impl Server {
                     self.shown.caught_up();
                     return Ok(Freshness::LEADER);
                 }
-                Err(ReadError::NoLeader) if Instant::now() < deadline => next_try(deadline).await,
+                Err(ReadError::NoLeader) if Instant::now() < deadline => {
+                    next_try(deadline).await;
+                    // Otherwise all the reads that an election has held would poll, and then start, together.
+                    self.gate.pass().await.map_err(|_| ReadError::NoLeader)?;
+                }
                 Err(error) => return Err(error),
             }
         }

@@ -4,6 +4,7 @@
 //! - `commit`: writes; `consistency`, `read_index` and `shown`: when the state is fresh enough for a read;
 //! - `leadership`: who leads; `route`: how requests get there;
 //! - `health`: whether it makes progress; `formats`: when a newer one is activated;
+//! - `gate`: which requests wait during overload;
 //! - `save`: the state as an archive.
 //!
 //! **Invariants**
@@ -18,6 +19,7 @@ mod application;
 mod commit;
 mod consistency;
 mod formats;
+mod gate;
 mod health;
 #[cfg(feature = "sabotage")]
 mod inside;
@@ -42,6 +44,7 @@ pub(crate) use self::application::Replicated;
 pub(crate) use self::commit::{Committed, Leading, accepted, refused};
 pub(crate) use self::consistency::freshness_within;
 pub(crate) use self::formats::NotActivated;
+use self::gate::Gate;
 pub use self::health::Unready;
 #[cfg(feature = "sabotage")]
 pub use self::inside::Inside;
@@ -65,6 +68,7 @@ pub(crate) struct Server {
     pub(crate) router: Arc<Router>,
     pub(crate) consensus: Consensus<Replicated>,
     pub(crate) shown: Arc<Shown>,
+    pub(crate) gate: Gate,
     read_indices: ReadIndices,
     /// The longest that the leader can be silent before a server may start an election.
     pub(crate) election_timeout: Duration,
@@ -84,6 +88,7 @@ impl Server {
         gossip: Option<Gossip>,
     ) -> Result<Arc<Self>, StartError> {
         let election_timeout = Duration::from_millis(settings.election_ms_max);
+        let gate = Gate::start(&local.host, &settings.metrics);
         let application = Replicated::new(local.host.clone(), store.clone());
         let consensus = Consensus::start(settings, local.host.clone(), transport, application).await?;
         let shown = Arc::new(Shown::default());
@@ -95,7 +100,18 @@ impl Server {
         };
         let router = Arc::new(Router::new(local.clone(), Arc::new(route), links));
         let (read_indices, joining) = Default::default();
-        Ok(Arc::new(Self { local, store, gossip, router, consensus, shown, read_indices, election_timeout, joining }))
+        Ok(Arc::new(Self {
+            local,
+            store,
+            gossip,
+            router,
+            consensus,
+            shown,
+            gate,
+            read_indices,
+            election_timeout,
+            joining,
+        }))
     }
 
     /// Waits until the server has stopped for good, and returns the reason. One that stopped at a command it can't read

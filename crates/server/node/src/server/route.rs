@@ -52,6 +52,10 @@ impl Route for ToLeader {
         (!has_leader).then(|| Instant::now() - silence)
     }
 
+    fn regained(&self) -> Option<BoxFuture<'_, ()>> {
+        None
+    }
+
     fn format(&self) -> Format {
         self.store.published().format()
     }

@@ -17,6 +17,8 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
+use crate::routing::jittered;
+
 /// The pause after the first attempt; later pauses back off.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 /// How long an address waits for those before it, which may never answer.
@@ -116,7 +118,7 @@ pub(crate) async fn join(host: &Host, gossip: &Gossip, joining: &Joining) -> Res
             }
             return Err(NotJoined { waited_ms: started.elapsed().as_millis() as u64, problems });
         }
-        sleep(pause).await;
+        sleep(jittered(host, pause)).await;
         pause = (pause * 3 / 2).min(joining.interval);
     }
 }
