@@ -120,7 +120,10 @@ impl Acl {
     fn is_cluster_closed(&self) -> bool {
         self.config().is_some()
             || self.role.router().uses_upstream()
-            || self.gossip.as_ref().is_some_and(|gossip| gossip.members().iter().any(|it| it.has_tag(ACLS_TAG, "1")))
+            || self
+                .gossip
+                .as_ref()
+                .is_some_and(|gossip| !gossip.members_where(|it| it.has_tag(ACLS_TAG, "1")).is_empty())
     }
 
     /// The permissions that the servers give a caller now, by their own default policy. No cache and no `down_policy`

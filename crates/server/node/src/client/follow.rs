@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use super::views::Use;
 use super::{Client, Part, ViewKey};
-use crate::routing::{jittered, lacks_feed};
+use crate::routing::lacks_feed;
 
 /// A view is dropped after going unread for this long, or up to twice as long.
 const IDLE: Duration = Duration::from_mins(3);
@@ -139,10 +139,10 @@ impl Client {
                 // The view must not outlive its caller's token.
                 Err(Refusal::Denied(_)) => break,
                 // No server is responding, which the reported age of all views reflects.
-                Err(_) if self.contact().lost_since().is_some() => jittered(&self.local.host, RETRY),
+                Err(_) if self.contact().lost_since().is_some() => self.router.jittered(RETRY),
                 // Starting over would cost that server more.
                 Err(Refusal::Busy(_)) if busy_since.get_or_insert_with(Instant::now).elapsed() < BUSY_MAX => {
-                    jittered(&self.local.host, RETRY)
+                    self.router.jittered(RETRY)
                 }
                 // Only this view's query was refused. The view would go stale unnoticed.
                 Err(_) => break,
@@ -158,7 +158,7 @@ impl Client {
         // Without a cursor, only the leader's state is certain to be no older than the view.
         let consistency = if part.cursor.is_some() { IN_TOUCH } else { Consistency::Default };
         let ask = Ask { query, consistency, wait: None, near: None };
-        let wait = Wait::for_batch(jittered(&self.local.host, WAIT));
+        let wait = Wait::for_batch(self.router.jittered(WAIT));
         let reply = self.queries.wait("".into(), view_key.permissions.caller().clone(), ask, wait).await;
         self.apply(view_key, Some(part.clone()), reply).await
     }

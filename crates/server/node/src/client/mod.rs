@@ -39,7 +39,6 @@ use crate::store::Store;
 
 /// See the module's description.
 pub(crate) struct Client {
-    local: Arc<Local>,
     store: Arc<Store>,
     workers: Arc<Workers>,
     route: Arc<ToServers>,
@@ -75,7 +74,7 @@ impl Client {
         let sender = router.clone();
         let queries = SharedQueries::new(router.clone(), workers.clone(), move |request| sender.ask(request));
         let (views, lookups) = Default::default();
-        Arc::new(Self { local, store, workers, route, router, queries, views, lookups, tasks })
+        Arc::new(Self { store, workers, route, router, queries, views, lookups, tasks })
     }
 
     pub(crate) fn contact(&self) -> &Contact {

@@ -30,7 +30,8 @@ pub enum Asker {
 async fn serve_from(node: &Arc<Node>, request: Request, from: Asker) -> Result<Reply, Refusal> {
     let wait = node.leader_wait().for_others();
     match from {
-        Asker::Server => node.check_standby(&request, wait).await.reply().await,
+        // Boxed, so that this future takes no memory during a long wait.
+        Asker::Server => Box::pin(node.check_standby(&request, wait)).await.reply().await,
         Asker::Client(_) => node.serve(request, wait).await.reply().await,
         Asker::Remote(_) | Asker::Removed => node.serve_for_remote(request, wait).await.reply().await,
     }

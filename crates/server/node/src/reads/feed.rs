@@ -81,13 +81,16 @@ impl Subscriber {
             if let Some(ended) = Box::pin(self.evaluate()).await? {
                 return Ok(ended);
             }
-            tokio::select! {
+            let is_over = tokio::select! {
                 biased;
-                () = sleep_until(deadline) => return Ok(Ended::Nothing),
-                _ = self.nudges.changed() => return Ok(Ended::Nothing),
-                woken = self.watch.changed() => if woken == Woken::Replaced {
-                    return Ok(Ended::Nothing);
-                },
+                () = sleep_until(deadline) => true,
+                _ = self.nudges.changed() => true,
+                woken = self.watch.changed() => woken == Woken::Replaced,
+            };
+            // One change may wake ten thousand subscribers, who must not delay a heartbeat.
+            self.reads.role.require_server()?.gate.pass().await?;
+            if is_over {
+                return Ok(Ended::Nothing);
             }
         }
     }

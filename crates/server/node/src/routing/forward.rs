@@ -17,8 +17,8 @@ use quorate_protocol::{
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::{
-    Delivery, Fault, LATE, LeaderWait, Peers, Router, SendError, Target, Upstream, backoff, is_from_lost_server,
-    next_try,
+    Delivery, Fault, LATE, LOST_AFTER, LeaderWait, Peers, Router, SendError, Target, Upstream, backoff,
+    is_from_lost_server, next_try,
 };
 use crate::routing::calls::stream_kind;
 
@@ -165,7 +165,9 @@ impl Forwarded {
     /// Whether this is a blocking query that can't succeed while the agent's probe fails.
     fn waits_for_probe(&self) -> bool {
         let Body::Ask(Ask { wait: Some(_), consistency, .. }) = &self.request.body else { return false };
-        !matches!(consistency, Consistency::Stale(_)) && !self.is_remote() && !self.router.uses_upstream()
+        let needs_leader =
+            !matches!(consistency, Consistency::Stale(age_max) if age_max.is_none_or(|it| it >= LOST_AFTER));
+        needs_leader && !self.is_remote() && !self.router.uses_upstream()
     }
 
     /// Whether this is a read that has no time for another try, and has failed too often for a minority to be the

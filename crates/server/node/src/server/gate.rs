@@ -51,7 +51,7 @@ impl Gate {
     }
 
     /// Waits until there is room for one more read.
-    pub(super) async fn pass(&self) -> Result<(), Busy> {
+    pub(crate) async fn pass(&self) -> Result<(), Busy> {
         let ahead = self.arrivals.fetch_add(1, Ordering::Relaxed);
         if ahead == BATCH {
             // Have the count reset before anybody must wait. If the queue is full, that task is awake anyway.
