@@ -100,6 +100,10 @@ impl Subscriber {
         if !self.reads.acl.has_same_permissions(&self.evaluated.asked.permissions).await {
             return Ok(Some(Ended::Nothing));
         }
+        let query = &self.evaluated.asked.query;
+        if query.cursor().is_some_and(|cursor| query.index(&self.reads.store.published()) <= cursor.index) {
+            return Ok(None);
+        }
         let (_, answer) = evaluation::answer(&self.reads, &self.evaluated).await?;
         let batch = answer.answer.batch()?;
         if !batch.is_empty() {
