@@ -28,7 +28,7 @@ pub struct Limits {
     /// agent forwards is one.
     pub calls_per_connection_max: u32,
     /// How many calls of client agents may be in progress in total, and likewise of servers. Each takes about 2 KB,
-    /// plus its messages.
+    /// plus its messages. The default exceeds a node's parked and queued reads together, so that writes still get in.
     pub calls_max: usize,
     /// How many bytes of requests and unread answers may be held for client agents in total, and likewise for servers.
     /// A single address may take a quarter.
@@ -42,7 +42,7 @@ impl Default for Limits {
             connections_per_address_max: 100,
             greeting_timeout: Duration::from_secs(5),
             calls_per_connection_max: 8_192,
-            calls_max: 131_072,
+            calls_max: 262_144,
             held_bytes_max: 256 << 20,
         }
     }

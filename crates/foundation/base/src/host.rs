@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::sync::oneshot;
 
@@ -38,6 +38,11 @@ impl dyn Random {
     /// A random number below `limit`, which must not be 0. The bias is below 2⁻³² for limits below 2³².
     pub fn below(&self, limit: u64) -> u64 {
         self.number() % limit
+    }
+
+    /// Between half of `pause` and all of it, so that nodes that failed together don't retry together.
+    pub fn jittered(&self, pause: Duration) -> Duration {
+        pause - Duration::from_millis(self.below(pause.as_millis() as u64 / 2 + 1))
     }
 
     /// A random (version 4) UUID.

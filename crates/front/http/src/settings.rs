@@ -134,7 +134,7 @@ pub struct Settings {
     /// The most concurrent connections. Further ones are answered 429 and closed. Each takes up to 20 KiB while in use,
     /// 4 KiB while parked, and always a file descriptor.
     pub connections_max: usize,
-    /// The node's limit on parked queries. One client's HTTP/2 streams get a share of it.
+    /// How many parked queries HTTP is sized for. One client's HTTP/2 streams get a share of that.
     pub parked_queries_max: usize,
     /// How long a request's head may take to arrive, from its first byte. Slower clients would hold memory for nothing.
     pub head_timeout: Duration,

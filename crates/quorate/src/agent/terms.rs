@@ -27,8 +27,9 @@ const ELECTION_MS_MIN: u64 = quorate_node::PROMISE_MS_MIN;
 /// The number of heartbeats per election time-out.
 const HEARTBEATS: u64 = 5;
 
-/// The maximum number of parked requests. It has room for 10,000 client agents with ten each at a single server.
-const PARKED_MAX: usize = 131_072;
+/// The maximum number of parked requests. It has room for 10,000 client agents at a single server, each with ten and
+/// the two of its own. At 4 KiB each, they can't use up [`CLIENT_MEMORY_BYTES_MAX`].
+const PARKED_MAX: usize = 125_000;
 /// How much memory the server holds for clients: bodies that arrive, answers that they have not read, parked requests.
 /// One client may use a quarter of it.
 const CLIENT_MEMORY_BYTES_MAX: usize = 512 << 20;

@@ -1,5 +1,7 @@
 //! A client agent whose servers are a state in memory: what it asks, when, and what it keeps.
 
+mod outages;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -30,9 +32,6 @@ struct Servers {
     entries_sent: AtomicUsize,
     /// How long answers spend in transit.
     delay: watch::Sender<Duration>,
-    is_leaderless: watch::Sender<bool>,
-    /// How many requests were refused for lack of a leader.
-    refused: AtomicUsize,
 }
 
 struct Present<'a>(&'a AtomicUsize);
@@ -46,13 +45,6 @@ impl Drop for Present<'_> {
 impl Servers {
     async fn answer(&self, request: Bytes) -> Bytes {
         let (request, format) = message::decode_request(&request).expect("a request");
-        if *self.is_leaderless.borrow() {
-            self.refused.fetch_add(1, Ordering::Relaxed);
-            return message::encode_reply(&Err(quorate_protocol::ReadError::NoLeader.into()), format);
-        }
-        if matches!(request.body, Body::Status(_)) {
-            return message::encode_reply(&Ok(Reply::Done), format);
-        }
         let Body::Ask(ask) = request.body else { panic!("only queries are asked: {request:?}") };
         self.queries.fetch_add(1, Ordering::Relaxed);
         let _present = Present(&self.queries);
@@ -133,8 +125,6 @@ async fn start() -> (Handle, Arc<Servers>) {
         queries: AtomicUsize::new(0),
         entries_sent: AtomicUsize::new(0),
         delay: watch::Sender::default(),
-        is_leaderless: watch::Sender::default(),
-        refused: AtomicUsize::new(0),
     });
     let peers: Arc<dyn Peers> = Arc::new(ToState(servers.clone()));
     let config = Config { peers: Some(peers), ..Config::new(NodeId::from_u128(4), "c4", Registry::default()) };
@@ -203,25 +193,6 @@ async fn a_blocking_query_for_a_long_list_gets_only_the_instance_that_has_change
         sent.push(servers.entries_sent.swap(0, Ordering::Relaxed));
     }
     assert_eq!(sent, [100, 102, 2, 2]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn blocking_queries_leave_the_search_for_a_leader_to_one_probe() {
-    const QUERIES: usize = 100;
-    let (node, servers) = start().await;
-    servers.is_leaderless.send_replace(true);
-    for _ in 0..QUERIES {
-        let wait = Some(Wait { seen: 1_000, at_most: Duration::from_mins(5) });
-        let ask = Ask { query: Query::NodeEntries("n1".into()), consistency: Consistency::Default, wait, near: None };
-        let reply = client(&node).router.ask(Body::Ask(ask).into());
-        client(&node).spawn(async move { drop(reply.await) });
-    }
-    sleep(Duration::from_secs(1)).await;
-    let refused = servers.refused.load(Ordering::Relaxed);
-    assert!((QUERIES..2 * QUERIES).contains(&refused), "{refused} requests were sent");
-    servers.is_leaderless.send_replace(false);
-    sleep(Duration::from_millis(500)).await;
-    assert_eq!(servers.queries.load(Ordering::Relaxed), QUERIES, "all are parked again");
 }
 
 #[tokio::test(start_paused = true)]

@@ -22,7 +22,7 @@ use crate::request::{Budget, CALL_BYTES};
 /// The memory for all open streams: about 500,000. It is apart from that for calls, so that a call without room still
 /// has a stream for its refusal.
 const STREAMS_BYTES_MAX: usize = 256 << 20;
-/// The memory for all calls in progress: 131,072 small ones, as for our own agents. One address may take a quarter.
+/// The memory for all calls in progress: 131,072 small ones. One address may take a quarter.
 const CALLS_BYTES_MAX: usize = 512 << 20;
 /// How long a caller keeps its standing before the pool is asked again.
 const STANDING_TTL: Duration = Duration::from_secs(1);

@@ -181,7 +181,7 @@ impl Agent {
             // After a failure the servers may be new ones, whose indices are lower.
             wait_after = restored.unwrap_or(0);
             pause = if restored.is_some() { REPAIR_DELAY } else { WATCH_RETRY.min(pause + REPAIR_DELAY) };
-            tokio::time::sleep(self.jittered(pause)).await;
+            tokio::time::sleep(self.inner.host.random.jittered(pause)).await;
         }
     }
 
@@ -192,7 +192,7 @@ impl Agent {
         let mut retry = REPAIR_DELAY;
         loop {
             let Ok(index) = self.inner.catalog.changed(&self.inner.node_name, last).await else {
-                tokio::time::sleep(self.jittered(retry)).await;
+                tokio::time::sleep(self.inner.host.random.jittered(retry)).await;
                 retry = WATCH_RETRY.min(retry + REPAIR_DELAY);
                 continue;
             };
@@ -206,10 +206,5 @@ impl Agent {
             last = index;
             retry = REPAIR_DELAY;
         }
-    }
-
-    /// Between half of `pause` and all of it, so that agents that failed together don't retry together.
-    fn jittered(&self, pause: Duration) -> Duration {
-        pause - Duration::from_millis(self.inner.host.random.below(pause.as_millis() as u64 / 2 + 1))
     }
 }

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use quorate_base::Host;
-
 use super::LOST_AFTER;
 
 /// The longest backoff. It bounds how late a node notices the end of an outage.
@@ -12,11 +10,6 @@ const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// What to add to the usual pause after failing for this long. Nothing at first, so that failover stays fast.
 pub(crate) fn backoff(failing_for: Duration) -> Duration {
     (failing_for.saturating_sub(LOST_AFTER) / 4).min(BACKOFF_MAX)
-}
-
-/// Between half of `pause` and all of it, so that nodes that failed together don't retry together.
-pub(crate) fn jittered(host: &Host, pause: Duration) -> Duration {
-    pause - Duration::from_millis(host.random.below(pause.as_millis() as u64 / 2 + 1))
 }
 
 #[cfg(test)]
@@ -32,8 +25,8 @@ mod tests {
 
     #[tokio::test]
     async fn jitter_covers_the_second_half_of_a_pause() {
-        let host = Host::seeded(1);
-        let pauses: BTreeSet<_> = (0..200).map(|_| jittered(&host, Duration::from_millis(8)).as_millis()).collect();
+        let random = quorate_base::Host::seeded(1).random;
+        let pauses: BTreeSet<_> = (0..200).map(|_| random.jittered(Duration::from_millis(8)).as_millis()).collect();
         assert_eq!(pauses, BTreeSet::from([4, 5, 6, 7, 8]));
     }
 }

@@ -14,7 +14,7 @@ use quorate_consensus::{ProposeError, TransportError};
 use quorate_protocol::{
     Ask, Body, Consistency, Effect, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry, Wait, Waiting, message,
 };
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{
     Delivery, Fault, LATE, LOST_AFTER, LeaderWait, Peers, Router, SendError, Target, Upstream, backoff,
@@ -24,8 +24,8 @@ use crate::routing::calls::stream_kind;
 
 /// How long a blocking query waits for the agent's probe before it tries by itself. The probe may be rate limited.
 const PROBE_WAIT: Duration = Duration::from_secs(4);
-/// The longest pause of a blocking query after the probe has succeeded. Writes and session renewals go first.
-const RESUME_WITHIN: Duration = Duration::from_millis(100);
+/// During an outage, a new request may fail this often before it backs off: once for each of five servers.
+const QUICK_FAILURES: usize = 5;
 
 /// A request that a different server answers.
 pub(crate) struct Forwarded {
@@ -137,7 +137,8 @@ impl Forwarded {
                 return Err(refusal);
             }
             next_try(deadline).await;
-            self.back_off(since.elapsed(), give_up.or(until).unwrap_or(deadline).min(deadline)).await;
+            let outage = self.router.route.lost_since().filter(|_| failures >= QUICK_FAILURES);
+            self.back_off(outage.unwrap_or(since).elapsed(), give_up.or(until).unwrap_or(deadline).min(deadline)).await;
             self.server = self.router.route.target().or(next);
             // The leader may be this server by now.
             if self.server.as_ref().is_some_and(|(id, _)| *id == self.router.local.id) {
@@ -149,25 +150,24 @@ impl Forwarded {
     /// Extends a client agent's pause between two attempts, at most until `deadline`. An agent may have thousands of
     /// blocking queries, so those that need a leader leave the search for one to its probe.
     async fn back_off(&self, failing_for: Duration, deadline: Instant) {
-        let Some(regained) = self.router.route.regained() else { return };
-        let after = |pause| deadline.min(Instant::now() + self.router.jittered(pause));
-        let pause = backoff(failing_for);
-        if self.waits_for_probe() {
-            if timeout_at(after(PROBE_WAIT), regained).await.is_ok() {
-                sleep_until(after(RESUME_WITHIN)).await;
-            }
-        } else if !pause.is_zero() {
-            // The next attempt follows either way.
-            let _ = timeout_at(after(pause), regained).await;
+        let pause = if self.waits_for_probe() { PROBE_WAIT } else { backoff(failing_for) };
+        // An ordinary election among upstream servers takes many seconds.
+        if pause.is_zero() || self.router.uses_upstream() {
+            return;
         }
+        let Some(regained) = self.router.route.regained() else { return };
+        // The next attempt follows either way.
+        let _ = timeout_at(deadline.min(Instant::now() + self.router.jittered(pause)), regained).await;
     }
 
     /// Whether this is a blocking query that can't succeed while the agent's probe fails.
     fn waits_for_probe(&self) -> bool {
         let Body::Ask(Ask { wait: Some(_), consistency, .. }) = &self.request.body else { return false };
-        let needs_leader =
-            !matches!(consistency, Consistency::Stale(age_max) if age_max.is_none_or(|it| it >= LOST_AFTER));
-        needs_leader && !self.is_remote() && !self.router.uses_upstream()
+        let needs_leader = match *consistency {
+            Consistency::Stale(age_max) => age_max.is_some_and(|age_max| age_max <= LOST_AFTER),
+            Consistency::Default | Consistency::Consistent => true,
+        };
+        needs_leader && !self.is_remote()
     }
 
     /// Whether this is a read that has no time for another try, and has failed too often for a minority to be the

@@ -28,8 +28,8 @@ use quorate_protocol::{Body, Call, Freshness, ReadError, Refusal, Reply, Request
 use quorate_state::Format;
 use tokio::time::Instant;
 
+pub(crate) use self::backoff::backoff;
 pub(crate) use self::deltas::lacks_feed;
-pub(crate) use self::backoff::{backoff, jittered};
 pub(crate) use self::forward::decode;
 pub(crate) use self::marks::Marks;
 pub use self::peers::{Fault, Peers};
@@ -127,9 +127,9 @@ impl Router {
         Self { local, route, peers, timeouts }
     }
 
-    /// See [`jittered`].
+    /// Between half of `pause` and all of it.
     pub(crate) fn jittered(&self, pause: Duration) -> Duration {
-        jittered(&self.local.host, pause)
+        self.local.host.random.jittered(pause)
     }
 
     pub(crate) fn route(&self) -> &dyn Route {

@@ -90,7 +90,8 @@ mod tests {
     use std::time::Duration;
 
     use futures_util::FutureExt as _;
-    use quorate_protocol::{Ask, Body, Caller, Consistency, Query, StatusFreshness};
+    use quorate_protocol::{Ask, Body, Caller, Consistency, Query, StatusFreshness, calls};
+    use quorate_state::{Operation, SessionId};
 
     use super::*;
 
@@ -144,7 +145,11 @@ mod tests {
         let resync = Request::by(Caller::anonymous(), resync);
         let status = Request::by(Caller::anonymous(), Body::Status(StatusFreshness::After(Consistency::Default)));
         assert_eq!(gate.admit(&resync).now_or_never(), Some(Err(Busy { limit: QUEUED_MAX })));
-        assert_eq!(gate.admit(&status).now_or_never(), Some(Ok(())));
+        let session = SessionId::new(uuid::Uuid::from_u128(1)).expect("it is not nil");
+        let (write, _) = calls::commit(Operation::SessionDestroy(session)).split();
+        for request in [status, Request::local(Body::RenewSession(session)), Request::local(write)] {
+            assert_eq!(gate.admit(&request).now_or_never(), Some(Ok(())));
+        }
         tokio::time::sleep(Duration::from_secs(1)).await;
         assert_eq!(gate.admit(&resync).await, Ok(()));
     }

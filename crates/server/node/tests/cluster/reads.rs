@@ -87,3 +87,12 @@ async fn a_frozen_leader_does_not_take_its_state_for_fresh() {
     until("it has stepped down", async || !world.node(leader).status().leads()).await;
     assert!(view().is_none());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_flood_of_reads_is_queued_and_answered() {
+    let world = World::start().await;
+    let leader = world.leader();
+    let reads = futures_util::future::join_all((0..500).map(|_| world.read(leader, "started"))).await;
+    assert!(reads.iter().all(Result::is_ok));
+    assert!(world.metric(leader, "quorate.reads.delayed") > 0);
+}

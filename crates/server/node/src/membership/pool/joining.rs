@@ -13,11 +13,9 @@ use quorate_base::Host;
 use quorate_base::network::without_node_name;
 use quorate_gossip::{Gossip, JoinError, JoinProblem};
 use quorate_protocol::BoxFuture;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Notify};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
-
-use crate::routing::jittered;
 
 /// The pause after the first attempt; later pauses back off.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
@@ -27,6 +25,17 @@ const TURN_WAIT: Duration = Duration::from_millis(200);
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many addresses of a name are tried.
 const ADDRESSES_MAX: usize = 32;
+/// From this many members on, a join is worth saving. In a smaller pool it is cheap, and faster than gossip.
+const LARGE_POOL: usize = 32;
+
+/// Which addresses an attempt contacts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Targets {
+    All,
+    /// Not the live members of a large pool that this node is in by then. A join sends all members both ways, and
+    /// after a mass restart every server would have to do that for every agent.
+    Unknown,
+}
 
 /// Knows where other nodes are, as a cloud does.
 pub trait Discovery: Send + Sync {
@@ -100,7 +109,8 @@ pub(crate) async fn join(host: &Host, gossip: &Gossip, joining: &Joining) -> Res
     let mut pause = PAUSE_MIN.min(joining.interval);
     let mut reported = BTreeMap::new();
     loop {
-        let Attempt { others, problems, .. } = attempt(host, gossip, &joining.addresses, &joining.discovery).await;
+        let Attempt { others, problems, .. } =
+            attempt(host, gossip, &joining.addresses, &joining.discovery, Targets::Unknown).await;
         if others > 0 {
             info!(joined = others, "joined the pool");
             return Ok(());
@@ -118,7 +128,7 @@ pub(crate) async fn join(host: &Host, gossip: &Gossip, joining: &Joining) -> Res
             }
             return Err(NotJoined { waited_ms: started.elapsed().as_millis() as u64, problems });
         }
-        sleep(jittered(host, pause)).await;
+        sleep(host.random.jittered(pause)).await;
         pause = (pause * 3 / 2).min(joining.interval);
     }
 }
@@ -128,10 +138,16 @@ pub(crate) async fn join(host: &Host, gossip: &Gossip, joining: &Joining) -> Res
 /// The joins run in turn, so a member of a different cluster sees which pool this node has already joined, and refuses
 /// it.
 pub(crate) async fn join_once(host: &Host, gossip: &Gossip, addresses: &[String]) -> Attempt {
-    attempt(host, gossip, addresses, &[]).await
+    attempt(host, gossip, addresses, &[], Targets::All).await
 }
 
-async fn attempt(host: &Host, gossip: &Gossip, addresses: &[String], discovery: &[Arc<dyn Discovery>]) -> Attempt {
+async fn attempt(
+    host: &Host,
+    gossip: &Gossip,
+    addresses: &[String],
+    discovery: &[Arc<dyn Discovery>],
+    targets: Targets,
+) -> Attempt {
     let mut lookups = Vec::from_iter(discovery.iter().map(|it| (it.name(), it.addresses())));
     for text in addresses {
         lookups.push((text.clone(), Box::pin(resolve(host, text, gossip.address().port()))));
@@ -141,7 +157,7 @@ async fn attempt(host: &Host, gossip: &Gossip, addresses: &[String], discovery: 
         if address == gossip.address() {
             return Err(JoinError { address, reason: JoinProblem::Itself });
         }
-        gossip.join_in_turn(address, async { timeout(TURN_WAIT, turn.lock()).await }).await
+        join_in_turn(gossip, address, &turn, targets).await
     };
     let join = &join;
     let mut joins = Vec::new();
@@ -170,6 +186,34 @@ async fn attempt(host: &Host, gossip: &Gossip, addresses: &[String], discovery: 
     attempt
 }
 
+/// Joins through one address, unless that is needless once its turn has come.
+async fn join_in_turn(
+    gossip: &Gossip,
+    address: SocketAddr,
+    turn: &Mutex<()>,
+    targets: Targets,
+) -> Result<(), JoinError> {
+    let skipped = Notify::new();
+    let own_turn = async {
+        let guard = timeout(TURN_WAIT, turn.lock()).await;
+        if targets == Targets::Unknown && is_in_large_pool(gossip, address) {
+            skipped.notify_one();
+            std::future::pending::<()>().await;
+        }
+        guard
+    };
+    tokio::select! {
+        biased;
+        joined = gossip.join_in_turn(address, own_turn) => joined,
+        () = skipped.notified() => Ok(()),
+    }
+}
+
+fn is_in_large_pool(gossip: &Gossip, address: SocketAddr) -> bool {
+    gossip.member_count() >= LARGE_POOL
+        && !gossip.members_where(|member| member.address() == address && !member.is_gone()).is_empty()
+}
+
 async fn resolve(host: &Host, text: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
     let text = without_node_name(text);
     if let Ok(address) = text.parse::<SocketAddr>() {
@@ -184,5 +228,42 @@ async fn resolve(host: &Host, text: &str, port: u16) -> Result<Vec<SocketAddr>, 
     match timeout(RESOLVE_TIMEOUT, resolved).await {
         Ok(Some(found)) => found.map_err(|error| format!("the name can't be resolved: {error}")),
         _ => Err("the name server took too long".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::AtomicBool;
+
+    use quorate_base::MemoryNetwork;
+
+    use super::*;
+
+    struct Anyone;
+
+    impl quorate_gossip::Owner for Anyone {}
+
+    #[tokio::test(start_paused = true)]
+    async fn one_join_is_enough_in_a_large_pool() {
+        let network = MemoryNetwork::new(1);
+        let address = |number: u8| SocketAddr::from(([10, 0, 0, number], 8301));
+        let start = |number: u8| {
+            let powered = Arc::new(AtomicBool::new(true));
+            let host =
+                Host { network: network.switch_on(address(number).ip(), powered), ..Host::seeded(number.into()) };
+            let settings = quorate_gossip::Settings::new(format!("n{number}"), address(number));
+            Gossip::start(&host, settings, Arc::new(Anyone)).expect("it starts")
+        };
+        let pool: Vec<Gossip> = (1..=LARGE_POOL as u8).map(start).collect();
+        for member in &pool[1..] {
+            member.join(address(1)).await.expect("it joins");
+        }
+        let newcomer = start(100);
+        // The second address can only count if it is not contacted.
+        network.crash(address(2).ip());
+        let addresses = [1, 2].map(|number| address(number).to_string());
+        let host = Host::seeded(1);
+        assert_eq!(attempt(&host, &newcomer, &addresses, &[], Targets::Unknown).await.others, 2);
+        assert_eq!(join_once(&host, &newcomer, &addresses).await.others, 1);
     }
 }

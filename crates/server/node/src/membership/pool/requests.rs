@@ -17,7 +17,9 @@ const MEMBERS_AT_ONCE: usize = 500;
 impl Pool {
     /// How many members the pool has now, this one included.
     pub(crate) fn members_alive(&self) -> usize {
-        self.gossip.as_ref().map_or(1, |gossip| gossip.members().iter().filter(|member| !member.is_gone()).count())
+        let Some(gossip) = &self.gossip else { return 1 };
+        let counts = gossip.statistics();
+        counts.members - counts.failed - counts.left
     }
 
     /// Answers a request about one pool.
