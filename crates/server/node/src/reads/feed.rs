@@ -33,7 +33,7 @@ pub(super) async fn ask(
         return Ok(Served::Now(counted(reads, reads.answer(asked, freshness).await?.into_answered()?)));
     };
     let deadline = Instant::now() + while_fresh(wait, consistency, freshness).at_most;
-    let permit = reads.parked.take_permit(request.client)?;
+    let permit = reads.parked.take_permit_for(request.client, &asked)?;
     let evaluated = evaluation::ready(reads, asked).await?;
     let charge = reads.parked.charge(request.client, &evaluated)?;
     let mut subscriber = Box::new(Subscriber {

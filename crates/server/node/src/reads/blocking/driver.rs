@@ -149,7 +149,7 @@ fn enter(
     wait: Wait,
     first: Option<&Arc<Indexed>>,
 ) -> Result<Option<Joined>, Refusal> {
-    let permit = node.parked.take_permit(client)?;
+    let permit = node.parked.take_permit_for(client, &entry.evaluated.asked)?;
     let newest = Newest { index: node.store.published().index(), is_leaders: node.role.leads() };
     Ok(Waiter::enter(permit, entry, wait, newest, first))
 }

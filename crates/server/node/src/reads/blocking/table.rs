@@ -108,10 +108,14 @@ impl Parked {
 
     /// Charges a client for following a query on its behalf.
     pub(crate) fn charge(&self, client: Option<IpAddr>, evaluated: &Evaluated) -> Result<Charge, NoRoom> {
+        self.charge_bytes(client, &evaluated.asked, evaluated.weight_bytes())
+    }
+
+    fn charge_bytes(&self, client: Option<IpAddr>, asked: &Asked, bytes: usize) -> Result<Charge, NoRoom> {
         let mut charge = self.account.open(client);
-        match evaluated.asked.permissions.is_anonymous() {
-            true => charge.add_anonymous(evaluated.weight_bytes())?,
-            false => charge.add(evaluated.weight_bytes())?,
+        match asked.permissions.is_anonymous() {
+            true => charge.add_anonymous(bytes)?,
+            false => charge.add(bytes)?,
         }
         Ok(charge)
     }
@@ -138,6 +142,16 @@ impl Parked {
     pub(crate) fn take_permit(&self, client: Option<IpAddr>) -> Result<WaitPermit, Refusal> {
         let mut charge = self.account.open(client);
         charge.add(WAIT_BYTES)?;
+        self.permit_with(charge)
+    }
+
+    /// Takes a place for a query that waits on this server. Agents can send more of those than there are HTTP
+    /// connections, so callers without a token are held to their share of the memory.
+    pub(crate) fn take_permit_for(&self, client: Option<IpAddr>, asked: &Asked) -> Result<WaitPermit, Refusal> {
+        self.permit_with(self.charge_bytes(client, asked, WAIT_BYTES)?)
+    }
+
+    fn permit_with(&self, charge: Charge) -> Result<WaitPermit, Refusal> {
         let before = self.waiters.fetch_add(1, Ordering::AcqRel);
         let place = WaitPermit { waiters: self.waiters.clone(), _charge: charge };
         if before >= self.waiters_max { Err(TooManyWatches { limit: self.waiters_max }.into()) } else { Ok(place) }
