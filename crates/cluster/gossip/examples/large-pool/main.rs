@@ -1,7 +1,7 @@
 //! Measures gossip in a large pool. docs/internals/gossip.md has results, and says what is simulated.
 //!
 //! ```text
-//! cargo run --release -p quorate-gossip --example scale -- 2000 restart
+//! cargo run --release -p quorate-gossip --example large-pool -- 2000 restart
 //! ```
 
 mod costs;
