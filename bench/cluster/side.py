@@ -10,17 +10,21 @@ from lib.network import Network
 SERVERS = 3
 # Consul adds a server that was away for longer only after a while, and lets it vote 10 s later.
 WHOLE_SECONDS_MAX = 90
+# What Consul's manual recommends for production. Its default, 5, is meant for very small machines.
+CONSUL_TUNING = ["-hcl=performance { raft_multiplier = 1 }"]
+# Writes pile up while there is no leader. At the default limit of 200, Consul might refuse one that could succeed.
+CONSUL_LIMITS = ["-hcl=limits { http_max_conns_per_client = 1000 }"]
 
 
 class Side:
-    """A cluster of Quorate or Consul, with default settings."""
+    """A cluster of Quorate with default settings, or of Consul tuned for production."""
 
     def __init__(self, network: Network, directory: pathlib.Path, is_consul: bool):
         self.name, self.network = "Consul" if is_consul else "Quorate", network
         prefix = self.name[0].lower()
         hosts = [network.add_host(f"{prefix}{number}") for number in range(1, SERVERS + 2)]
         join = hosts[:SERVERS]
-        arguments = server_arguments(SERVERS, join)
+        arguments = server_arguments(SERVERS, join) + (CONSUL_TUNING + CONSUL_LIMITS if is_consul else [])
         self.servers = [Agent(host, directory, arguments, is_consul) for host in join]
         self.client = Agent(hosts[SERVERS], directory, client_arguments(join), is_consul)
 

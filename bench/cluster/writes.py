@@ -14,7 +14,7 @@ from server import ServerError
 PACE_SECONDS = 0.007
 # A write that takes longer is given up; by then others are on their way.
 WRITE_SECONDS_MAX = 2
-# Consul needs 16 s after the death of its leader.
+# Far longer than either program needs to replace a leader.
 OUTAGE_SECONDS_MAX = 60
 REQUEST = b"PUT /v1/kv/bench-probe HTTP/1.1\r\nHost: agent\r\nConnection: close\r\nContent-Length: 1\r\n\r\nx"
 

@@ -48,7 +48,9 @@ class Row(NamedTuple):
 
 def two_clusters(wan: Wan) -> tuple[Node, list[Node]]:
     """Two datacenters of three servers. Returns a client agent of east, and the servers of west, which have the data."""
-    east, west = wan.cluster("east"), wan.cluster("west")
+    # As Consul's manual recommends for production. `Wan.server` does the same for single servers.
+    tuning = {"performance": {"raft_multiplier": 1}} if wan.is_consul else {}
+    east, west = wan.cluster("east", **tuning), wan.cluster("west", **tuning)
     federate(*east, *west)
     west[0].put("kv/a", b"1")
     west[0].register("web")
