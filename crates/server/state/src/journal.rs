@@ -9,9 +9,10 @@
 //! **Invariant:** every mark of a service's health adds an entry, which names the mark before it, and the oldest entries
 //! go first. So the first entry after an index shows whether any is missing.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
-use crate::tables::Table;
+use crate::tables::{Table, fold};
 use crate::{Index, Node, Service, Topic, bytes_of};
 
 /// The size of a server's journal: some 40,000 changes of usual instances.
@@ -23,6 +24,11 @@ const OVERHEAD_BYTES: usize = 256;
 
 /// An instance as it was before a change. One that the change added to the service has the index of the change.
 pub(crate) type Before = (Arc<Node>, Arc<Service>);
+
+/// What identifies an instance, and what lists of instances are sorted by.
+pub fn instance_order<'a>(node: &'a str, id: &'a str) -> (Cow<'a, str>, Cow<'a, str>) {
+    (fold(node), fold(id))
+}
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Journal {

@@ -33,8 +33,9 @@ pub use apply::{
     QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, TXN_ANSWER_BYTES_MAX, validate_meta, validate_query, validate_tags,
 };
 pub use command::*;
+pub use journal::instance_order;
 pub use length::{Length, bytes_of};
-pub use query::{ChangedInstance, OnNode, instance_order};
+pub use query::{ChangedInstance, OnNode};
 pub use quorate_base::quote::quote;
 pub use record::*;
 pub use records::StateBuilder;

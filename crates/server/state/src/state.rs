@@ -11,8 +11,7 @@ use uuid::Uuid;
 use crate::apply::Staging;
 use crate::journal::Journal;
 use crate::marks::Marks;
-use crate::tables::{Acl, Catalog, Config, Coordinates, Documents, Federated, Keys, Queries, Sessions};
-use crate::timeline::Timeline;
+use crate::tables::{Acl, Catalog, Config, Coordinates, Documents, Federated, Keys, Queries, Sessions, Table};
 use crate::{Autopilot, BuiltInCa, Format, Header, Index, Key, Migration, ServiceCa};
 
 /// The replicated data. Cloning it increments some twenty reference counts; all entries are shared.
@@ -38,7 +37,8 @@ pub struct State {
     pub(crate) migration: Option<Arc<Migration>>,
     pub(crate) marks: Marks,
     pub(crate) journal: Journal,
-    pub(crate) timeline: Timeline,
+    /// The index at the end of each recent second. Like the journal, it is not stored.
+    pub(crate) timeline: Table<u64, Index>,
     /// The unfinished restore, which nobody sees until it is complete.
     pub(crate) staging: Option<Arc<Staging>>,
 }

@@ -4,15 +4,10 @@
 //! indices again for different changes. But it does so at a later time, and all servers agree on the time of a command.
 
 use crate::journal::JOURNAL_BYTES_MAX;
-use crate::tables::Table;
 use crate::{Index, State};
 
 /// How many seconds with commands are remembered: 17 minutes of a busy cluster, which outlasts any blocking query.
 const SECONDS_MAX: usize = 1_024;
-
-/// The index of the state at the end of each recent second. Like the journal, it is not stored.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Timeline(Table<u64, Index>);
 
 impl State {
     /// The state's clock in seconds.
@@ -23,7 +18,7 @@ impl State {
     /// Whether this state is known to have reached an index by the end of a second of its clock.
     pub fn had_reached(&self, index: Index, second: u64) -> bool {
         let reached =
-            if second == self.clock_seconds() { Some(&self.header.index) } else { self.timeline.0.get(&second) };
+            if second == self.clock_seconds() { Some(&self.header.index) } else { self.timeline.get(&second) };
         reached.is_some_and(|reached| index <= *reached)
     }
 
@@ -35,7 +30,7 @@ impl State {
             return;
         }
         self.journal.trim(self.header.clock_ms, JOURNAL_BYTES_MAX);
-        let Timeline(seconds) = &mut self.timeline;
+        let seconds = &mut self.timeline;
         seconds.insert(before, self.header.index);
         if seconds.len() > SECONDS_MAX
             && let Some((&oldest, _)) = seconds.first()

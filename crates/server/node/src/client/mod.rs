@@ -12,6 +12,7 @@ mod follow;
 mod lookups;
 mod part;
 mod route;
+mod subject;
 mod views;
 
 use std::sync::Arc;
@@ -26,7 +27,7 @@ use self::contact::Contact;
 pub(crate) use self::lookups::Lookups;
 pub(crate) use self::part::Part;
 use self::route::ToServers;
-pub use self::views::Subject;
+pub use self::subject::Subject;
 #[cfg(test)]
 pub(crate) use self::views::VIEWS_MAX;
 use self::views::Views;

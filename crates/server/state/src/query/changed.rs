@@ -1,10 +1,9 @@
 //! What has changed after an index. The cost follows the number of changes, not the size of the service or the prefix.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::{Index, Key, Node, Reach, Service, State, Topic, fold};
+use crate::{Index, Key, Node, Reach, Service, State, Topic, fold, instance_order};
 
 /// An instance with its node.
 pub type OnNode<'a> = (&'a Arc<Node>, &'a Arc<Service>);
@@ -16,11 +15,6 @@ pub struct ChangedInstance<'a> {
     pub before: Option<OnNode<'a>>,
     /// What it is now; `None` if it doesn't belong to the service.
     pub now: Option<OnNode<'a>>,
-}
-
-/// What identifies an instance, and what lists of instances are sorted by.
-pub fn instance_order<'a>(node: &'a str, id: &'a str) -> (Cow<'a, str>, Cow<'a, str>) {
-    (fold(node), fold(id))
 }
 
 impl State {

@@ -12,4 +12,4 @@ mod prepared;
 mod sessions;
 mod topics;
 
-pub use changed::{ChangedInstance, OnNode, instance_order};
+pub use changed::{ChangedInstance, OnNode};
