@@ -35,6 +35,11 @@ impl Choice {
         })
     }
 
+    /// Whether a server has lately answered, though with a refusal.
+    pub(crate) fn has_refused(&self, server: NodeId) -> bool {
+        self.avoided().get(&server).is_some_and(|(fault, _)| *fault == Fault::Refused)
+    }
+
     /// Notes that a server has failed.
     pub(crate) fn avoid(&self, server: NodeId, fault: Fault) {
         self.avoided().insert(server, (fault, Instant::now() + AVOIDED_FOR));

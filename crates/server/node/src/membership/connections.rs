@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use super::addresses::Addresses;
 use super::choice::Choice;
 use crate::routing::calls::{CONSENSUS, EXTENSION, REQUEST};
-use crate::routing::members::{Presence, Servers, distinct};
+use crate::routing::members::{Presence, Server, Servers, distinct};
 use crate::routing::streams;
 use crate::routing::{Fault, Peers, Upstream};
 
@@ -61,8 +61,11 @@ impl Connections {
 
     /// The one of Quorate's servers that a client agent should ask.
     pub fn own_server(&self) -> Option<(NodeId, Member)> {
-        let servers = self.servers.borrow();
-        let best = self.choice.best(self.own, &servers)?;
+        self.best_of(&self.servers.borrow())
+    }
+
+    fn best_of(&self, servers: &[Server]) -> Option<(NodeId, Member)> {
+        let best = self.choice.best(self.own, servers)?;
         Some((best.id, self.addresses.get(best.id).unwrap_or_else(|| best.raft_member())))
     }
 
@@ -164,6 +167,12 @@ impl Peers for Connections {
 
     fn server(&self) -> Option<(NodeId, Member)> {
         self.upstream_in_use().map_or_else(|| self.own_server(), Upstream::server)
+    }
+
+    fn leaderless_server(&self) -> Option<(NodeId, Member)> {
+        let is_up = |server: &&Server| server.cluster.is_some() && self.choice.has_refused(server.id);
+        let up: Vec<Server> = self.servers.borrow().iter().filter(is_up).cloned().collect();
+        self.best_of(&up).filter(|_| self.upstream_in_use().is_none())
     }
 
     fn upstream(&self) -> Option<&dyn Upstream> {

@@ -12,7 +12,8 @@ use futures_util::future::BoxFuture;
 use quorate_base::Host;
 use quorate_consensus::{ProposeError, TransportError};
 use quorate_protocol::{
-    Ask, Body, Consistency, Effect, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry, Wait, Waiting, message,
+    Ask, Body, Consistency, Effect, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry, StatusFreshness, Wait,
+    Waiting, message,
 };
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -90,6 +91,10 @@ impl Forwarded {
         let mut failing_since = None;
         let was_lost = self.router.route.lost_since().is_some_and(|since| since.elapsed() > LATE);
         let until = self.wait().map(|wait| started + wait.at_most);
+        if was_lost && self.is_stale_read() {
+            // There is no time to find out that a server is still dead. The probe does that.
+            self.server = self.router.peers().and_then(|peers| peers.leaderless_server()).or(self.server.take());
+        }
         loop {
             let sent_at = Instant::now();
             if let (Some(wait), Some(until)) = (self.wait(), until) {
@@ -160,6 +165,15 @@ impl Forwarded {
         let _ = timeout_at(deadline.min(Instant::now() + self.router.jittered(pause)), regained).await;
     }
 
+    /// Whether a server without a leader can answer this right away.
+    fn is_stale_read(&self) -> bool {
+        matches!(
+            self.request.body,
+            Body::Ask(Ask { consistency: Consistency::Stale(_), wait: None, .. })
+                | Body::Status(StatusFreshness::After(Consistency::Stale(_)))
+        )
+    }
+
     /// Whether this is a blocking query that can't succeed while the agent's probe fails.
     fn waits_for_probe(&self) -> bool {
         let Body::Ask(Ask { wait: Some(_), consistency, .. }) = &self.request.body else { return false };
@@ -183,10 +197,12 @@ impl Forwarded {
 
     /// Sends a read once, and gives up at the deadline.
     async fn send_until(&mut self, deadline: Instant) -> Result<Reply, Failure> {
-        // Without a leader, such a server holds a request for longer than that, so it would never be seen to fail.
-        let upstream = self.router.upstream().and_then(|_| self.server.clone().or_else(|| self.router.route.target()));
+        // Silence counts once it outlasts a server's wait for a leader. An upstream server waits for longer than any
+        // deadline here, so it would never be seen to fail.
+        let is_telling = self.router.uses_upstream() || deadline > Instant::now() + LeaderWait::FOR_OTHERS * 3 / 2;
+        let suspect = self.server.clone().or_else(|| self.router.route.target()).filter(|_| is_telling);
         let sent = timeout_at(deadline, self.send()).await;
-        if let (Err(_), Some((server, _)), Some(peers)) = (&sent, upstream, self.router.peers()) {
+        if let (Err(_), Some((server, _)), Some(peers)) = (&sent, suspect, self.router.peers()) {
             peers.avoid(server, Fault::Silent);
         }
         sent.unwrap_or_else(|_| Err(unreachable(false)))

@@ -22,6 +22,11 @@ pub enum Fault {
 
 /// Carries requests to other servers.
 pub trait Peers: Send + Sync + 'static {
+    /// A server that has just shown that it is up, though without a leader.
+    fn leaderless_server(&self) -> Option<(NodeId, Member)> {
+        None
+    }
+
     /// Waits until a server is connected. An error is always [`TransportError::Unreachable`].
     fn reach(&self, _to: NodeId, _member: &Member) -> BoxFuture<'static, Result<(), TransportError>> {
         Box::pin(async { Ok(()) })
