@@ -172,15 +172,25 @@ impl Server {
 
     /// Accepts a heartbeat. openraft's own answer would wait until everything before it is on the disk.
     async fn take_heartbeat(&self, request: AppendEntries) -> Result<AppendReply, RpcError> {
-        let leader = convert::raft_vote(request.vote);
+        let leader = request.vote;
         let taken = pin!(self.append(request));
         // openraft answers in order. So this shows that it has taken the heartbeat, unless it has refused it already.
-        let vote = pin!(self.raft.with_raft_state(|state| *state.vote_ref()));
+        let vote = pin!(self.vote_in_order());
         match select(taken, vote).await {
             Either::Left((reply, _)) => reply,
-            Either::Right((Ok(vote), _)) if vote == leader => Ok(AppendReply::Success),
+            Either::Right((Some(vote), _)) if vote == leader => Ok(AppendReply::Success),
             Either::Right((_, taken)) => taken.await,
         }
+    }
+
+    /// openraft's vote once it has handled all earlier messages. Its `with_raft_state` logs an error if the caller gives up.
+    async fn vote_in_order(&self) -> Option<Vote> {
+        let (sender, receiver) = tokio::sync::oneshot::channel();
+        let read = self.raft.external_request(|state| {
+            let _ = sender.send(convert::vote(state.vote_ref()));
+        });
+        read.await.ok()?;
+        receiver.await.ok()
     }
 
     async fn serve_append(self: &Arc<Self>, mut request: AppendEntries) -> Result<AppendReply, RpcError> {
