@@ -18,6 +18,10 @@ const MEMBERS_AT_FULL_RATE: usize = 64;
 /// With this many queued rumours about members, gossip is behind: a datagram holds only about four alive messages.
 const BACKLOG_MIN: usize = 128;
 
+/// When a pool joins a larger one of more members than this, its other members learn those in their own exchanges.
+/// Rumours about them would mostly reach members that know them already.
+const ANNOUNCED_MAX: usize = 32;
+
 /// Why a remote pool can't merge with ours.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("member {node:?} at {address} is not accepted: {reason}")]
@@ -48,9 +52,11 @@ impl Swim {
                 news.push(state);
             }
         }
-        // A member that was alone has learned everything from the others, so nobody else needs to hear it.
-        let audience = if self.is_alone() { Audience::Nobody } else { Audience::Everyone };
-        if self.is_alone() {
+        // A newcomer has learned everything from the others, so nobody else needs to hear it. After a restart it is not
+        // alone for long: datagrams name some members before the first exchange ends.
+        let is_newcomer = self.is_alone() || news.len() > self.table.len().max(ANNOUNCED_MAX);
+        let audience = if is_newcomer { Audience::Nobody } else { Audience::Everyone };
+        if is_newcomer {
             self.table.reserve(news.len());
             self.effects.reserve(news.len());
         }
@@ -59,7 +65,7 @@ impl Swim {
         for state in news {
             self.hear_state(state, audience);
         }
-        if audience == Audience::Nobody {
+        if is_newcomer {
             let pause = self.exchange_pause();
             self.next_exchange = self.clock.now() + self.random.part_of(pause);
         }

@@ -26,7 +26,7 @@ const RECLAIM_AFTER: Duration = Duration::from_secs(30);
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Audience {
     Everyone,
-    /// The news comes from the only other members.
+    /// The news is about a pool that this member has just joined.
     Nobody,
 }
 

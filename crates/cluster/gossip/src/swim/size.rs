@@ -1,7 +1,7 @@
 //! How many bytes messages take at most, without encoding them.
 //!
-//! Packets are filled with news up to the size of a datagram. The exact bytes are known only after encoding and
-//! compression, which happen later and can only reduce the size.
+//! Packets are filled with news up to the size of a datagram. The exact bytes are known only after encoding,
+//! which happens later.
 
 use crate::wire::message::{Claim, Message, Source};
 
@@ -10,6 +10,9 @@ const AROUND_BYTES: usize = 31;
 
 /// The bytes for messages in a datagram. One of 1,400 bytes fits into every Ethernet.
 pub(super) const ROOM_BYTES: usize = 1_400 - AROUND_BYTES;
+
+/// How far a datagram is filled with news. One of 1,232 bytes also passes tunnels without being fragmented.
+pub(super) const FILLED_BYTES: usize = 1_232 - AROUND_BYTES;
 
 /// The fields of each message: a byte for the kind, one for the number of fields, and each name with a byte before it.
 const CLAIM_FIELDS: usize = 2 + 12 + 5 + 5;

@@ -13,7 +13,7 @@ use super::Swim;
 use super::effect::Effect;
 use super::member::Profile;
 use super::rumours::Class;
-use super::size::{ROOM_BYTES, bytes_max};
+use super::size::{FILLED_BYTES, ROOM_BYTES, bytes_max};
 use super::suspicion::digits;
 use super::table::{Entry, moment};
 use crate::wire::message::{Message, Name};
@@ -38,7 +38,7 @@ impl Swim {
     pub(super) fn send(&mut self, to: SocketAddr, mut messages: Vec<Message>) {
         if !self.rumours.is_empty() {
             let used: usize = messages.iter().map(bytes_max).sum();
-            let room = ROOM_BYTES.saturating_sub(used);
+            let room = FILLED_BYTES.saturating_sub(used);
             self.rumours.fill(&mut messages, room, 1);
         }
         self.effects.push_back(Effect::Send { to, messages });
@@ -79,7 +79,11 @@ impl Swim {
         let mut messages = Vec::new();
         // There are at most 32.
         let receivers = to.len() as u32;
-        self.rumours.fill(&mut messages, ROOM_BYTES, receivers);
+        self.rumours.fill(&mut messages, FILLED_BYTES, receivers);
+        if messages.is_empty() {
+            // Only very long rumours are left.
+            self.rumours.fill(&mut messages, ROOM_BYTES, receivers);
+        }
         if !messages.is_empty() {
             self.effects.push_back(Effect::Spread { to, messages });
         }

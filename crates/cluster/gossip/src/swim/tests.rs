@@ -88,6 +88,19 @@ fn a_name_is_refused_to_whoever_joins_with_it_elsewhere() {
 }
 
 #[test]
+fn a_restarted_member_does_not_announce_the_pool_to_itself() {
+    // Datagrams have named two members before the first exchange ends. Pools of a few members merge by gossip.
+    for (members, spreads) in [(400, false), (3, true)] {
+        let mut table = Table::with(&["b", "c"]);
+        let state = |number| NodeState { node: alive(&format!("node-{number}"), 1), condition: Condition::Alive };
+        let nodes = (0..members).map(state).collect();
+        table.swim.merge(table.now, &Exchange { is_join: true, nodes, user_state: Default::default() }).unwrap();
+        assert_eq!(table.pass(1_000).iter().any(|line| line.contains("alive node-")), spreads);
+        assert_eq!(table.swim.present(), members + 3);
+    }
+}
+
+#[test]
 fn a_silent_member_is_asked_in_every_way_and_then_accused() {
     let mut table = Table::with(&["b", "c", "d", "e"]);
     table.silence("b");

@@ -10,16 +10,11 @@ use super::kind;
 const LZW: u8 = 0;
 /// The width of what is compressed, in bits.
 const WIDTH: u8 = 8;
-/// Shorter content, such as a ping, gains too little to set up an encoder for it.
-const CONTENT_BYTES_MIN: usize = 256;
 /// Decompressed content grows by at least this much, in bytes.
 const STEP_BYTES: usize = 4 << 10;
 
 /// The compressed form of `content`, or `content` itself if that is not longer.
 pub(super) fn shorten(content: Vec<u8>) -> Vec<u8> {
-    if content.len() < CONTENT_BYTES_MIN {
-        return content;
-    }
     // Compressing fails only for narrower widths.
     let Ok(compressed) = encode::Encoder::new(BitOrder::Lsb, WIDTH).encode(&content) else { return content };
     let mut out = Vec::with_capacity(compressed.len() + 16);

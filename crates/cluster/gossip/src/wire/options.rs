@@ -9,7 +9,7 @@ use crate::keyring::{Key, Keyring};
 pub struct Options {
     /// Keeps pools apart that can reach each other. All members have the same one.
     pub label: Label,
-    /// Whether to compress when that saves space. Everybody can read both forms.
+    /// Whether to compress large frames of streams. Everybody can read both forms.
     pub compress: bool,
     /// Whether to drop what is not encrypted, once there are keys. Off while members are still getting their keys, so
     /// that those without are heard.

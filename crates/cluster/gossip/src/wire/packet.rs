@@ -4,7 +4,7 @@
 //! 244 · length · label            if the pool has a label
 //! 1 · nonce (12) · … · tag (16)   if it is encrypted; the label is authenticated with it
 //! 12 · checksum (4) · …           otherwise: CRC-32, because UDP's own checksum is weak
-//! 9 · {Algo, Buf}                 if compressing made it shorter
+//! 9 · {Algo, Buf}                 if it is compressed
 //! 7 · count · lengths (2 each) · messages, or a single message
 //! ```
 //!
@@ -20,7 +20,7 @@ use bytes::Bytes;
 
 use super::cipher::{self, Nonce};
 use super::codec;
-use super::compression::{expand, shorten};
+use super::compression::expand;
 use super::fields::Malformed;
 use super::kind;
 use super::message::Message;
@@ -66,12 +66,10 @@ pub fn overhead(keyring: &Keyring, options: &Options) -> usize {
     options.label.header().len() + protection + count
 }
 
-/// Makes a datagram of encoded messages.
+/// Makes a datagram of encoded messages. It is not compressed: that saves no packets, and would take a third of a
+/// member's processor time while there is news.
 pub fn seal(messages: &[Bytes], nonce: Nonce, keyring: &Keyring, options: &Options) -> Result<Vec<u8>, Unsendable> {
-    let mut content = join(messages)?;
-    if options.compress {
-        content = shorten(content);
-    }
+    let content = join(messages)?;
     let mut out = options.label.header();
     if let Some(key) = options.key_for_sending(keyring) {
         let encrypted = cipher::encrypt(key, nonce, &content, options.label.as_bytes(), &mut out);

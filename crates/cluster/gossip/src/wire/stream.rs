@@ -78,7 +78,7 @@ pub fn seal(
     if content.len() > BYTES_MAX - WRAPPING_BYTES_MAX {
         return Err(Unsendable::TooLong(content.len()));
     }
-    if options.compress {
+    if options.compress && content.len() >= COMPRESSED_BYTES_MIN {
         content = shorten(content);
     }
     let mut out = if turn == Turn::Request { options.label.header() } else { Vec::new() };
@@ -93,6 +93,9 @@ pub fn seal(
     let encrypted = cipher::encrypt(key, nonce, &content, &[&head, options.label.as_bytes()].concat(), &mut out);
     encrypted.map_err(|_| Unsendable::TooLong(content.len())).map(|()| out)
 }
+
+/// Compressing costs more than the rest of an exchange, so it is left to pools of more than about a thousand members.
+const COMPRESSED_BYTES_MIN: usize = 256 << 10;
 
 /// What precedes encrypted content: the kind and the length.
 const HEAD_BYTES: usize = 5;

@@ -107,7 +107,7 @@ proptest! {
         let counted: usize = encoded.iter().map(|message| message.len() + MESSAGE_OVERHEAD).sum();
         let length = overhead(&keyring, &options) + counted;
         prop_assert!(bytes.len() <= length);
-        prop_assert!(options.compress || encoded.len() == 1 || bytes.len() == length);
+        prop_assert!(encoded.len() == 1 || bytes.len() == length);
     }
 
     #[test]
