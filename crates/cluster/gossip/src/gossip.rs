@@ -23,6 +23,7 @@ mod shared;
 mod start;
 mod streams;
 mod totals;
+mod watchers;
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -40,6 +41,7 @@ use crate::swim::{Class, InvalidConfig, TooLong};
 use crate::wire::message::Name;
 use crate::wire::serf::{Event, LamportTime, Question, Status, Tags, encode_key};
 use shared::Shared;
+use watchers::Watcher;
 
 pub use crate::pool::Response;
 pub use capacity::HELD_BYTES_MAX;
@@ -185,6 +187,18 @@ impl Gossip {
         let mut changes = self.shared.changes.clone();
         changes.mark_changed();
         changes
+    }
+
+    /// Like [`changes`](Self::changes), but only for members that match before or after the change.
+    pub fn changes_of(&self, matches: fn(&Member) -> bool) -> watch::Receiver<()> {
+        let (changes, mut receiver) = watch::channel(());
+        receiver.mark_changed();
+        let mut watchers = self.shared.watchers.lock().or_abort();
+        if !*self.shared.is_stopped.borrow() {
+            let matching = self.members_where(matches).iter().map(|member| member.name().clone()).collect();
+            watchers.push(Watcher { matches, matching, changes });
+        }
+        receiver
     }
 
     /// Changes this member's tags and broadcasts them.

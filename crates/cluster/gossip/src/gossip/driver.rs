@@ -48,8 +48,9 @@ impl Driver {
             }
             self.perform_effects().await;
         }
-        // So that nobody is waiting for answers any more.
+        // So that nobody is waiting for answers or changes any more.
         self.shared.askers.lock().or_abort().clear();
+        self.shared.watchers.lock().or_abort().clear();
     }
 
     async fn wait_until(&self, deadline: Option<Duration>) {
@@ -141,7 +142,12 @@ impl Driver {
             Report::Changed(member) => self.hear_change(&member, &format!("changed, and is {}", member.status)),
             Report::Failed(member) => self.hear_change(&member, "failed"),
             Report::Left(member) => self.hear_change(&member, "left"),
-            Report::Reaped(member) => self.hear_change(&member, "is forgotten"),
+            Report::Reaped(member) => {
+                self.hear_change(&member, "is forgotten");
+                for watcher in shared.watchers.lock().or_abort().iter_mut() {
+                    watcher.matching.remove(member.name());
+                }
+            }
             Report::TableFull(node) => shared.warnings.write(shared.now(), Warning::TableFull, |suppressed| {
                 tracing::warn!("ignored member {node}: the pool is at its limit of {MEMBERS_MAX} members{suppressed}");
             }),
@@ -177,6 +183,7 @@ impl Driver {
     fn hear_change(&self, member: &Member, what: &str) {
         tracing::info!("member {} at {} {what}", member.name(), member.address());
         self.changes.send_modify(|changes| *changes += 1);
+        self.shared.watchers.lock().or_abort().retain_mut(|watcher| watcher.hear(member));
         self.shared.unsaved.notify_one();
     }
 

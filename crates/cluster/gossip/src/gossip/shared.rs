@@ -16,6 +16,7 @@ use super::capacity::Capacity;
 use super::keys::Keys;
 use super::metrics::Metrics;
 use super::owner::Owner;
+use super::watchers::Watcher;
 use crate::pool::{Pool, QueryId, Response};
 use crate::wire::message::Name;
 use crate::wire::serf::{Event, LamportTime};
@@ -64,6 +65,7 @@ pub(super) struct Shared {
     /// How often members have changed. Its sender, and that of events, end with the driver.
     pub(super) changes: watch::Receiver<u64>,
     pub(super) events: broadcast::WeakSender<(LamportTime, Event)>,
+    pub(super) watchers: Mutex<Vec<Watcher>>,
     /// Who waits for answers to this member's queries.
     pub(super) askers: Mutex<BTreeMap<QueryId, mpsc::Sender<Response>>>,
     /// A permit for each incoming query being handled.

@@ -60,6 +60,7 @@ pub(super) fn start(host: &Host, settings: Settings, owner: Arc<dyn Owner>) -> R
         is_stopped: watch::Sender::new(false),
         changes: seen,
         events: events.downgrade(),
+        watchers: Mutex::default(),
         askers: Mutex::default(),
         answering: Arc::new(Semaphore::new(ANSWERING_MAX)),
         capacity: Capacity::new(),

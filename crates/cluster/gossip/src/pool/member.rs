@@ -44,7 +44,8 @@ impl Member {
         let mut wanted = Vec::with_capacity(tag.len() + value.len() + 2);
         put_text(&mut wanted, tag.as_bytes());
         put_text(&mut wanted, value.as_bytes());
-        self.profile.meta.windows(wanted.len()).any(|part| part == wanted)
+        // The first byte saves most calls to compare the rest.
+        self.profile.meta.windows(wanted.len()).any(|part| part[0] == wanted[0] && part == wanted)
     }
 
     /// The versions of the protocols that it speaks.

@@ -71,6 +71,22 @@ async fn events_reach_all_exactly_once_whatever_happens() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_watcher_of_some_members_is_not_woken_by_the_others() {
+    let machines = pool(&MemoryNetwork::new(1), 2, |_| {}).await;
+    let gossip = machines[0].gossip();
+    let other = machines[1].gossip();
+    let mut changes = gossip.changes_of(|member| member.has_tag("role", "server"));
+    assert!(changes.borrow_and_update().has_changed());
+    for (role, is_woken) in [("web", false), ("server", true), ("web", true), ("db", false)] {
+        other.set_tags(Tags::from([("role".to_owned(), role.to_owned())])).unwrap();
+        wait("the tag has arrived", || gossip.member(other.name()).unwrap().has_tag("role", role)).await;
+        assert_eq!(changes.borrow_and_update().has_changed(), is_woken, "{role}");
+    }
+    gossip.stop().await;
+    assert!(changes.changed().await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_query_reaches_those_it_concerns() {
     let network = MemoryNetwork::new(2);
     network.set_weather(BAD);

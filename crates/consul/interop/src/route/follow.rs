@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::join;
 use quorate_gossip::Gossip;
-use quorate_node::extension::collect_changes;
+use quorate_node::extension::{collect_changes, is_claimant};
 use quorate_protocol::tags::{PoolKind, Presence};
 
 use super::ConsulRoute;
@@ -26,7 +26,7 @@ pub(crate) async fn follow(gossip: Gossip, consul: Arc<ConsulRoute>) {
 }
 
 async fn follow_servers(gossip: &Gossip, consul: &ConsulRoute) {
-    let mut changes = gossip.changes();
+    let mut changes = gossip.changes_of(is_claimant);
     while changes.changed().await.is_ok() {
         let servers = consul_servers(gossip);
         let alive = servers.iter().filter(|(_, presence)| *presence == Presence::Alive).count();

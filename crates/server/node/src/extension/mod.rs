@@ -30,7 +30,7 @@ pub use crate::membership::choice::preference;
 pub use crate::membership::connections::Connections;
 pub use crate::routing::link::{Adapter, Link, Resolution, Source};
 pub use crate::routing::members::{
-    ACQUAINTED_AFTER, Servers, allows_consul_agents, claimants, collect_changes, servers,
+    ACQUAINTED_AFTER, Servers, allows_consul_agents, claimants, collect_changes, is_claimant, servers,
 };
 pub use crate::routing::{Delivery, LATE, SendError, Upstream, next_try};
 pub use crate::start::{Announcement, Membership, PortExtension, Started};

@@ -60,5 +60,5 @@ pub(crate) async fn hold_calls(mut originals: watch::Receiver<Option<Previewed>>
 }
 
 fn is_alone(gossip: &Gossip) -> bool {
-    gossip.members().iter().filter(|member| !member.is_gone()).count() <= 1
+    gossip.members_where(|member| !member.is_gone()).len() <= 1
 }

@@ -32,10 +32,14 @@ pub(crate) fn claims(gossip: &Gossip) -> Arc<[Server]> {
 
 /// The members with the role of a server, the most likely ones first.
 pub fn claimants(gossip: &Gossip) -> impl Iterator<Item = Member> {
-    let mut members =
-        gossip.members_where(|member| member.has_tag(ROLE, SERVER) || member.has_tag(ROLE_AMONG_CONSUL, SERVER));
+    let mut members = gossip.members_where(is_claimant);
     members.sort_by_key(|member| (member.status != Status::Alive, Reverse(member.since)));
     members.into_iter().map(|member| Member::from(&member))
+}
+
+/// Whether a member has the role of a server.
+pub fn is_claimant(member: &quorate_gossip::pool::Member) -> bool {
+    member.has_tag(ROLE, SERVER) || member.has_tag(ROLE_AMONG_CONSUL, SERVER)
 }
 
 /// The most likely claim to each id.
@@ -67,7 +71,7 @@ pub async fn collect_changes(gossip: &Gossip) {
 
 /// Keeps the list of servers in sync with the pool. Ends with the pool.
 pub(crate) async fn follow_servers(gossip: Gossip, servers: watch::Sender<Arc<[Server]>>) {
-    let mut changes = gossip.changes();
+    let mut changes = gossip.changes_of(is_claimant);
     while changes.changed().await.is_ok() {
         let found = claims(&gossip);
         servers.send_if_modified(|known| {

@@ -24,7 +24,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use super::{Leader, interval, touched};
-use crate::routing::members::{ACQUAINTED_AFTER, Member, Presence, allows_consul_agents};
+use crate::routing::members::{ACQUAINTED_AFTER, Member, Presence, allows_consul_agents, collect_changes};
 
 /// How often the leader compares everything even if nothing seems to have changed; the same interval as in Consul.
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(60);
@@ -55,7 +55,7 @@ pub(super) async fn run(leader: Leader) {
                 if changed.is_err() {
                     return;
                 }
-                tokio::time::sleep(COLLECT).await;
+                tokio::join!(tokio::time::sleep(COLLECT), collect_changes(&gossip));
                 changes.borrow_and_update();
                 false
             }
