@@ -1,7 +1,7 @@
 //! Where the updates of a subscription come from: the change feed in this datacenter, and blocking queries in others.
 //!
-//! Those may have no feed. And identical blocking queries share one wait on the link, whose waits are limited, while
-//! each cursor would need its own.
+//! This server carries those over the other datacenter's feed if it has one, with one cursor for all streams that ask
+//! the same. With a cursor of its own, each stream would take one of the link's limited waits.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,6 +22,8 @@ const PARKED_AFTER: Duration = Duration::from_secs(1);
 pub(super) const PAUSE: Duration = Duration::from_millis(250);
 /// How long an election or an overload may last before the agent's clients get an error. It holds calls as long.
 const RETRY_FOR: Duration = Duration::from_secs(7);
+/// A wait that any answer ends. Only queries with a wait are shared, and cross a link as deltas.
+const FOR_ANY_ANSWER: Wait = Wait { seen: 0, at_most: RETRY_FOR };
 
 pub(super) struct Source {
     pub(super) context: Context,
@@ -67,7 +69,7 @@ impl Source {
                 answer = self.ask(Consistency::STALE, Some(Wait { seen: old.index, at_most: WAIT })) => answer?,
                 Some(answer) = self.with_new_permissions(old.clone()) => answer,
             },
-            (None, _) => self.ask(Consistency::STALE, None).await?,
+            (None, _) => self.current().await?,
         })?;
         if update.index() < sent.index() {
             return self.read(self.ask(Consistency::Default, None).await?);
@@ -90,8 +92,18 @@ impl Source {
     async fn with_new_permissions(&self, sent: Arc<Indexed>) -> Option<Arc<Indexed>> {
         self.context.node().acl().config()?;
         sleep(PARKED_AFTER).await;
-        let answer = self.ask(Consistency::STALE, None).await.ok().filter(|answer| !Arc::ptr_eq(answer, &sent))?;
+        let answer = self.current().await.ok().filter(|answer| !Arc::ptr_eq(answer, &sent))?;
         self.context.node().workers().run_always(move || (answer.answer != sent.answer).then_some(answer)).await?
+    }
+
+    /// The whole list as it is now.
+    async fn current(&self) -> Result<Arc<Indexed>, Refusal> {
+        let wait = self.context.is_remote().then_some(FOR_ANY_ANSWER);
+        match self.ask(Consistency::STALE, wait).await {
+            // There may be no room for one more wait.
+            Err(Refusal::Busy(_) | Refusal::NotRead(_)) if wait.is_some() => self.ask(Consistency::STALE, None).await,
+            answer => answer,
+        }
     }
 
     async fn ask(&self, consistency: Consistency, wait: Option<Wait>) -> Result<Arc<Indexed>, Refusal> {
