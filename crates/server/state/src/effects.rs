@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::journal::{Before, JOURNAL_BYTES_MAX};
+use crate::journal::{Before, COMMAND_BYTES_MAX, JOURNAL_BYTES_MAX};
 use crate::tables::fold;
 use crate::{Changes, Index, Key, Node, Service, State, Topic, instance_order};
 
@@ -165,6 +165,7 @@ impl State {
         instances.sort_by(|one, other| order(one).cmp(&order(other)));
         instances.dedup_by(|later, earlier| order(later) == order(earlier));
         let mut instances = instances.into_iter().peekable();
+        let mut room = COMMAND_BYTES_MAX;
         for topic in touched {
             if !is_journaled(topic) || !self.can_mark(topic) {
                 continue;
@@ -173,7 +174,7 @@ impl State {
             let previous = self.last_change(topic).max(self.marks.get(topic).unwrap_or(self.header.reaped));
             let own = std::iter::from_fn(|| instances.next_if(|(other, _)| other == topic));
             let own = own.map(|(_, before)| before).collect();
-            self.journal.add(topic, previous, self.header.index, self.header.clock_ms, own);
+            self.journal.add(topic, previous, self.header.index, self.header.clock_ms, own, &mut room);
             self.journal.trim(self.header.clock_ms, JOURNAL_BYTES_MAX);
         }
     }
@@ -181,4 +182,88 @@ impl State {
 
 fn is_journaled(topic: &Topic) -> bool {
     matches!(topic, Topic::Health(_) | Topic::MeshHealth(_))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{CatalogVerb, Check, Command, Operation, Reach, Registration, Response, TxnOperation};
+
+    /// With a node of `LARGE_BYTES`, these weigh more than the whole journal.
+    const SERVICES: usize = 600;
+    const LARGE_BYTES: usize = 60_000;
+
+    fn node() -> Node {
+        let id = "11111111-2222-3333-4444-555555555555".into();
+        Node { id, name: "n".into(), address: "10.0.0.1".into(), ..Node::default() }
+    }
+
+    fn register(node: Node, service: Option<&str>) -> Operation {
+        let service = service.map(|name| Service { id: name.into(), name: name.into(), ..Service::default() });
+        Operation::Register(Box::new(Registration { node, service, ..Registration::default() }))
+    }
+
+    fn set_output(service_id: &str, output: &str) -> Operation {
+        let id = format!("check-{service_id}");
+        let checks = vec![Check { id, service_id: service_id.into(), output: output.into(), ..Check::default() }];
+        Operation::Register(Box::new(Registration { node: node(), skip_node_update: true, service: None, checks }))
+    }
+
+    /// Returns how many services have a new health.
+    fn apply(state: &mut State, operation: Operation) -> usize {
+        let mut changes = Changes::default();
+        let index = state.index() + 2;
+        assert_eq!(state.apply(index, Command { now_ms: 1, operation }, &mut changes), Response::Done);
+        changes.topics.iter().filter(|topic| matches!(topic, Topic::Health(_))).count()
+    }
+
+    fn crowded() -> State {
+        let mut state = State::new();
+        for number in 0..SERVICES {
+            assert_eq!(apply(&mut state, register(node(), Some(&format!("s{number}")))), 1);
+        }
+        state
+    }
+
+    #[test]
+    fn only_a_change_to_a_node_or_its_checks_touches_all_its_services_and_is_long() {
+        let mut state = crowded();
+        for (operation, touched) in [
+            (register(node(), None), 0),
+            (set_output("s1", "a"), 1),
+            (set_output("s1", "b"), 1),
+            (set_output("", "a"), SERVICES),
+            (set_output("", "b"), SERVICES),
+            (register(Node { address: "10.0.0.2".into(), ..node() }, None), SERVICES),
+        ] {
+            assert_eq!(state.is_long([&operation]), touched == SERVICES, "{operation:?}");
+            assert_eq!(apply(&mut state, operation), touched);
+        }
+        assert_eq!(apply(&mut state, set_output("", "b")), 0);
+        let rename = TxnOperation::Node(CatalogVerb::Set, Box::new(Node { name: "new".into(), ..node() }));
+        assert!(state.is_long([&Operation::Txn(vec![rename])]));
+    }
+
+    #[test]
+    fn a_command_visits_each_instance_once_however_often_it_changes_the_node() {
+        let mut effects = Effects::default();
+        for aspect in [Aspect::Checks, Aspect::Registration, Aspect::Checks] {
+            effects.touch_services_on(&Arc::new(node()), aspect);
+        }
+        crowded().spread_node_changes(&mut effects);
+        assert_eq!(effects.instances.len(), SERVICES);
+    }
+
+    #[test]
+    fn one_command_fills_only_a_part_of_the_journal() {
+        let mut state = crowded();
+        apply(&mut state, register(Node { id: String::new(), name: "other".into(), ..node() }, Some("quiet")));
+        let meta = [("key".to_owned(), "x".repeat(LARGE_BYTES))].into();
+        apply(&mut state, register(Node { meta, ..node() }, None));
+        apply(&mut state, set_output("", "a"));
+        let is_known = |name: &str| state.instances_changed_after(Reach::Direct, name, 1, usize::MAX).is_some();
+        let known = (0..SERVICES).filter(|number| is_known(&format!("s{number}"))).count();
+        assert!((1..=COMMAND_BYTES_MAX / LARGE_BYTES).contains(&known), "{known}");
+        assert!(is_known("quiet"));
+    }
 }

@@ -39,8 +39,10 @@ impl State {
         if index > previous {
             self.header.index = index;
             self.mark(topic, index);
-            self.journal.add(topic, previous, index, 0, before);
-            self.journal.trim(0, JOURNAL_BYTES_PER_INSTANCE * self.instance_count());
+            let bytes_max = JOURNAL_BYTES_PER_INSTANCE * self.instance_count();
+            let mut room = bytes_max;
+            self.journal.add(topic, previous, index, 0, before, &mut room);
+            self.journal.trim(0, bytes_max);
         }
     }
 

@@ -56,6 +56,11 @@ impl State {
         Ok(())
     }
 
+    /// Whether writing this node would change nothing.
+    pub(crate) fn has_same_node(&self, node: &Node) -> bool {
+        self.node(&node.name).is_some_and(|old| same(node, old))
+    }
+
     /// Refuses a name that belongs to a healthy node with a different id.
     fn may_take_name(&self, node: &Node, without_id: NodeWithoutId) -> Outcome {
         let Some(other) = self.node(&node.name).filter(|other| other.id != node.id) else { return Ok(()) };

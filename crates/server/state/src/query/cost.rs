@@ -2,8 +2,8 @@
 
 use crate::tables::fold;
 use crate::{
-    AclOperation, Change, Deregistration, EXPIRED_TOKENS_MAX, FederationOperation, Key, KeyOperation, KeyVerb,
-    Operation, RestoreStep, SessionId, State, TxnOperation,
+    AclOperation, Change, Check, Deregistration, EXPIRED_TOKENS_MAX, FederationOperation, Key, KeyOperation, KeyVerb,
+    Node, Operation, RestoreStep, SessionId, State, TxnOperation,
 };
 
 /// How many entries the commands of a batch may change in total before it counts as long. Each takes 2 µs to 5 µs, so a
@@ -16,6 +16,9 @@ const SESSION_ENTRIES: usize = 4;
 /// How many entries a node, a service, a check or a prepared query counts for. Each of them is in several tables, and
 /// registering a service with a check takes some 50 µs among 100,000.
 const CATALOG_ENTRIES: usize = 8;
+
+/// How many entries a service counts for when its node changes: two marks, and two tables of the journal.
+const SPREAD_ENTRIES: usize = 4;
 
 impl State {
     /// Whether applying these in order may take more than some 5 ms. The estimate itself is quick, because it stops
@@ -51,15 +54,13 @@ impl State {
             Operation::SessionDestroy(id) => self.session_exceeds(*id, left),
             Operation::Register(registration) => {
                 let name = &registration.node.name;
-                // A node whose id is known under a different name is renamed, which removes everything on it.
-                let renamed = self.node_by_id(&registration.node.id);
-                let renamed = renamed.filter(|known| fold(&known.name) != fold(name));
+                let writes_node = !registration.skip_node_update && !self.has_same_node(&registration.node);
                 let parts = 1 + usize::from(registration.service.is_some()) + registration.checks.len();
                 let tags = registration.service.as_ref().map_or(0, |service| service.tags.len());
                 takes(CATALOG_ENTRIES.saturating_mul(parts).saturating_add(tags), left)
-                    || renamed.is_some_and(|known| self.node_exceeds(&known.name, left))
-                    || exceeds(self.services_on(name), left)
-                    || registration.checks.iter().any(|check| self.check_exceeds(name, &check.id, left))
+                    || self.rename_exceeds(&registration.node, left)
+                    || (writes_node && self.spread_exceeds(name, left))
+                    || registration.checks.iter().any(|check| self.new_check_exceeds(name, check, left))
             }
             Operation::Deregister(Deregistration { node, service_id, check_id }) => {
                 if !service_id.is_empty() {
@@ -103,13 +104,15 @@ impl State {
     fn steps_exceed(&self, steps: &[TxnOperation], left: &mut usize) -> bool {
         steps.iter().any(|step| match step {
             TxnOperation::Key(operation) => self.key_operation_exceeds(operation, left),
-            TxnOperation::Node(_, node) => takes(CATALOG_ENTRIES, left) || self.node_exceeds(&node.name, left),
+            TxnOperation::Node(_, node) => {
+                takes(CATALOG_ENTRIES, left) || self.node_exceeds(&node.name, left) || self.rename_exceeds(node, left)
+            }
             TxnOperation::Service(_, service) => {
                 takes(CATALOG_ENTRIES + service.tags.len(), left)
                     || exceeds(self.checks_of_instance(&service.node, &service.id), left)
             }
             TxnOperation::Check(_, check) => {
-                takes(CATALOG_ENTRIES, left) || self.check_exceeds(&check.node, &check.id, left)
+                takes(CATALOG_ENTRIES, left) || self.new_check_exceeds(&check.node, check, left)
             }
         })
     }
@@ -124,15 +127,37 @@ impl State {
 
     /// A node with everything on it, including the locks of its sessions.
     fn node_exceeds(&self, name: &str, left: &mut usize) -> bool {
-        exceeds(self.services_on(name), left)
+        self.spread_exceeds(name, left)
             || exceeds(self.checks_on(name), left)
             || exceeds(self.coordinates.of(name), left)
             || self.sessions.on(name).any(|session| self.session_exceeds(session.id, left))
     }
 
-    /// A check affects every service on its node, and sessions may depend on it.
+    /// A node whose id is known under a different name is renamed, which removes everything on it.
+    fn rename_exceeds(&self, node: &Node, left: &mut usize) -> bool {
+        let renamed = self.node_by_id(&node.id).filter(|known| fold(&known.name) != fold(&node.name));
+        renamed.is_some_and(|known| self.node_exceeds(&known.name, left))
+    }
+
+    /// A change to a node or to its own checks affects every service on it.
+    fn spread_exceeds(&self, node: &str, left: &mut usize) -> bool {
+        self.services_on(node).any(|_| takes(SPREAD_ENTRIES, left))
+    }
+
+    fn is_check_of_node(&self, node: &str, id: &str) -> bool {
+        self.check(node, id).is_some_and(|check| check.service_id.is_empty())
+    }
+
+    /// A check that is written, and the one that it replaces.
+    fn new_check_exceeds(&self, node: &str, check: &Check, left: &mut usize) -> bool {
+        let is_new_on_node = check.service_id.is_empty() && !self.is_check_of_node(node, &check.id);
+        (is_new_on_node && self.spread_exceeds(node, left)) || self.check_exceeds(node, &check.id, left)
+    }
+
+    /// A stored check, and the sessions that depend on it.
     fn check_exceeds(&self, node: &str, id: &str, left: &mut usize) -> bool {
-        exceeds(self.services_on(node), left)
+        takes(1, left)
+            || (self.is_check_of_node(node, id) && self.spread_exceeds(node, left))
             || self.sessions.depending_on(node, id).any(|session| self.session_exceeds(session.id, left))
     }
 
