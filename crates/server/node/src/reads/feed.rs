@@ -1,12 +1,13 @@
 //! The change feed on a server. docs/internals/change-feed.md has the design.
 //!
-//! A subscriber that waits is a watch and a cursor. It shares nothing with others, and nothing is queued for it.
+//! A subscriber that waits is a watch and a cursor. Nothing is queued for it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_protocol::feed::Batch;
 use quorate_protocol::{Answer, Answered, Ask, Consistency, Indexed, Query, Refusal, Reply, Request, Served};
+use quorate_state::Index;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
@@ -42,6 +43,7 @@ pub(super) async fn ask(
         watch: reads.store.watch(&evaluated.asked.topics(&reads.store.published()))?,
         nudges: reads.parked.nudges(),
         evaluated,
+        lists_index: None,
         filtered: BTreeMap::new(),
     });
     Ok(Served::Later(Box::pin(async move {
@@ -54,9 +56,8 @@ pub(super) async fn ask(
 
 /// A cached snapshot with a new cursor, because its own may be too old to continue at.
 pub(super) fn cached_snapshot(reads: &Reads, asked: &Asked) -> Option<Arc<Indexed>> {
-    // The state comes first: the cache vouches for no later one.
     let state = reads.store.snapshot();
-    let cached = reads.cache.get(asked)?;
+    let cached = reads.cache.batches.get(asked, None, asked.query.index(&state))?;
     let renew = |batch: &mut Batch| {
         if !batch.cursor.is_ahead_of(&state) {
             batch.cursor = batch.cursor.moved_to(&state);
@@ -65,10 +66,18 @@ pub(super) fn cached_snapshot(reads: &Reads, asked: &Asked) -> Option<Arc<Indexe
     edited(&cached, renew).ok()
 }
 
+/// Keeps a batch for other subscribers. It is copied, because the original counts as memory held for clients.
+pub(super) fn share(reads: &Reads, asked: &Asked, from: Option<Index>, answer: &Indexed) -> Result<(), Refusal> {
+    reads.cache.batches.insert(asked, from, edited(answer, |_| {})?);
+    Ok(())
+}
+
 struct Subscriber {
     reads: Arc<Reads>,
     /// Its cursor moves past the changes that the subscriber doesn't get, so each is looked at once.
     evaluated: Evaluated,
+    /// The index that the lists had at the cursor. `None` if they had already changed when the subscriber came.
+    lists_index: Option<Index>,
     watch: Watch,
     nudges: watch::Receiver<()>,
     /// What the skipped batches said about hidden rows, by the position of the list.
@@ -101,19 +110,21 @@ impl Subscriber {
             return Ok(Some(Ended::Nothing));
         }
         let query = &self.evaluated.asked.query;
-        if query.cursor().is_some_and(|cursor| query.index(&self.reads.store.published()) <= cursor.index) {
+        let index = query.index(&self.reads.store.published());
+        if query.cursor().is_some_and(|cursor| index <= cursor.index) {
+            self.lists_index = Some(index);
             return Ok(None);
         }
-        let (_, answer) = evaluation::answer(&self.reads, &self.evaluated).await?;
+        let answer = next_batch(&self.reads, &self.evaluated, self.lists_index, index).await?;
         let batch = answer.answer.batch()?;
         if !batch.is_empty() {
             return Ok(Some(Ended::News(answer)));
         }
-        self.skip(batch);
+        self.skip(batch, answer.index);
         Ok(None)
     }
 
-    fn skip(&mut self, batch: &Batch) {
+    fn skip(&mut self, batch: &Batch, lists_index: Index) {
         // Only a running evaluation shares the evaluator.
         let Some(evaluator) = Arc::get_mut(&mut self.evaluated.evaluator) else { return };
         for query in [&mut evaluator.query, &mut self.evaluated.asked.query] {
@@ -121,6 +132,7 @@ impl Subscriber {
                 subscription.cursor = Some(batch.cursor);
             }
         }
+        self.lists_index = Some(lists_index);
         let patches = batch.patches.iter().enumerate();
         self.filtered.extend(patches.filter_map(|(position, patch)| Some((position, patch.is_filtered?))));
     }
@@ -143,6 +155,26 @@ impl Subscriber {
         }
         counted(&reads, answered)
     }
+}
+
+/// The batch after a subscriber's cursor. Of those whom a change wakes, the first evaluates it for the others.
+async fn next_batch(
+    reads: &Arc<Reads>,
+    evaluated: &Evaluated,
+    from: Option<Index>,
+    to: Index,
+) -> Result<Arc<Indexed>, Refusal> {
+    if from.is_some()
+        && let Some(answer) = reads.cache.batches.get(&evaluated.asked, from, to)
+    {
+        return Ok(answer);
+    }
+    let (_, answer) = evaluation::answer(reads, evaluated).await?;
+    // One subscriber's old cursor must not make the others start over.
+    if from.is_some() && !answer.answer.batch()?.is_snapshot {
+        share(reads, &evaluated.asked, from, &answer)?;
+    }
+    Ok(answer)
 }
 
 /// An answer with a changed copy of its batch. The written rows are shared.

@@ -5,6 +5,7 @@
 //! its [`Waiting`] and in the parked query. Subscribers get only what has changed, from the `feed`.
 
 mod asked;
+mod batches;
 mod blocking;
 mod cache;
 mod evaluation;
@@ -163,6 +164,12 @@ impl Reads {
             }));
         }
         self.store.metrics.answers_missed.increment();
+        if matches!(asked.query, Query::Changes(_)) {
+            let evaluated = evaluation::ready(self, asked).await?;
+            let (_, answer) = evaluation::answer(self, &evaluated).await?;
+            feed::share(self, &evaluated.asked, None, &answer)?;
+            return Ok(Reply::Answered(Answered::new(answer, freshness)));
+        }
         // Register the watch first, so that a change during evaluation invalidates the answer. Without a watch, the
         // answer is not cached.
         let topics = asked.query.topics(&self.store.published());

@@ -107,7 +107,7 @@ impl Permissions {
     }
 
     /// Differs between different rules, whoever holds them.
-    pub(crate) fn rules_digest(&self) -> Option<&[u8; 32]> {
+    pub fn rules_digest(&self) -> Option<&[u8; 32]> {
         self.held.as_ref().map(|held| &held.digest)
     }
 
