@@ -20,6 +20,9 @@ use crate::wire_name::WireName;
 
 /// The most servers that are listed as name servers, as in Consul: with their addresses they fit into 512 bytes.
 const NAME_SERVERS_MAX: usize = 3;
+/// Drawing an instance costs more than shuffling it. So a service is shuffled whole, unless it has this many more
+/// instances than an answer holds.
+const SURPLUS_MIN: usize = 64;
 
 impl<'s> Finder<'s, '_> {
     /// The answer to a question about this name.
@@ -208,18 +211,26 @@ impl<'s> Finder<'s, '_> {
         kind: Rtype,
         answer: &mut Answer<'s>,
     ) -> bool {
-        let mut instances: Vec<Instance<'s>> = match self.known {
-            Some(known) => self.shown(known.iter().map(Instance::from).collect()),
-            None => self.at_port(reach, name, tag, port),
-        };
-        if instances.is_empty() {
-            // All services exist below a protocol in the form of RFC 2782, so the protocol exists as well (RFC 8020).
-            return tag.is_none() && name.starts_with('_');
-        }
         let ttl = self.zone.service_ttl(name);
-        self.random.shuffle(&mut instances);
-        self.in_order(&instances, port, kind, ttl, answer);
-        true
+        let known = self.known;
+        let exists = match known {
+            Some(known) if known.instances.len().saturating_sub(self.answers_max) >= SURPLUS_MIN => {
+                // One instance is enough to show that the name exists.
+                let wanted = if kind == Rtype::AAAA && known.is_ipv4_only { 1 } else { usize::MAX };
+                let instances = self.drawn(known.instances).take(wanted);
+                self.in_order(instances, port, kind, ttl, answer)
+            }
+            _ => {
+                let mut instances = match known {
+                    Some(known) => self.shown(known.instances.iter().map(Instance::from).collect()),
+                    None => self.at_port(reach, name, tag, port),
+                };
+                self.random.shuffle(&mut instances);
+                self.in_order(instances.into_iter(), port, kind, ttl, answer)
+            }
+        };
+        // All services exist below a protocol in the form of RFC 2782, so the protocol exists as well (RFC 8020).
+        exists || (tag.is_none() && name.starts_with('_'))
     }
 
     fn query(&mut self, name: &str, kind: Rtype, answer: &mut Answer<'s>) -> bool {
@@ -227,28 +238,37 @@ impl<'s> Finder<'s, '_> {
             // A protocol exists, as it does for services.
             return name.starts_with('_') && !name.contains('.');
         };
-        self.in_order(&instances, None, kind, ttl, answer);
+        self.in_order(instances.into_iter(), None, kind, ttl, answer);
         true
     }
 
-    /// Answers with instances, in the order given.
+    /// Answers with instances, in the order given, and takes only as many as it needs. Returns whether there are any.
     fn in_order(
         &mut self,
-        instances: &[Instance<'s>],
+        instances: impl Iterator<Item = Instance<'s>>,
         port: Option<&str>,
         kind: Rtype,
         ttl: u32,
         answer: &mut Answer<'s>,
-    ) {
+    ) -> bool {
+        let mut instances = instances.peekable();
+        let has_any = instances.peek().is_some();
         match kind {
             Rtype::SRV => self.instances(instances, port, ttl, answer),
             _ => self.addresses(instances, kind, ttl, answer),
         }
+        has_any
     }
 
     /// The addresses of instances, each once, up to the limit. A CNAME can't stand next to addresses or other CNAMEs:
     /// if there are only names, the first one is the answer.
-    fn addresses(&mut self, instances: &[Instance<'s>], kind: Rtype, ttl: u32, answer: &mut Answer<'s>) {
+    fn addresses(
+        &mut self,
+        instances: impl Iterator<Item = Instance<'s>>,
+        kind: Rtype,
+        ttl: u32,
+        answer: &mut Answer<'s>,
+    ) {
         let family = Family::of(kind);
         let limit = match self.zone.settings.a_record_limit {
             0 => usize::MAX,
@@ -259,7 +279,7 @@ impl<'s> Finder<'s, '_> {
         let mut name = None;
         let mut has_address = false;
         for instance in instances {
-            let Some(location) = self.location_of(instance, family) else { continue };
+            let Some(location) = self.location_of(&instance, family) else { continue };
             let address = match location {
                 Location::Address(address) => address,
                 Location::Name(text) => {
@@ -289,13 +309,19 @@ impl<'s> Finder<'s, '_> {
     }
 
     /// The SRV records of instances, with the addresses of their targets.
-    fn instances(&mut self, instances: &[Instance<'s>], port: Option<&str>, ttl: u32, answer: &mut Answer<'s>) {
+    fn instances(
+        &mut self,
+        instances: impl Iterator<Item = Instance<'s>>,
+        port: Option<&str>,
+        ttl: u32,
+        answer: &mut Answer<'s>,
+    ) {
         // Instances on the same node and port are one target. Those on different ports share the records of the target.
         let mut known = HashSet::new();
         let mut targets = HashSet::new();
         for instance in instances {
-            let Some(location) = self.location_of(instance, Family::Any) else { continue };
-            let Some(target) = self.target(instance, location) else { continue };
+            let Some(location) = self.location_of(&instance, Family::Any) else { continue };
+            let Some(target) = self.target(&instance, location) else { continue };
             let weight = instance.weight();
             let port = ports::number(instance.service, port);
             if !known.insert((port, target)) {

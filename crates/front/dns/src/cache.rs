@@ -10,7 +10,7 @@ use std::collections::HashMap;
 
 use quorate_state::{ChangedInstance, Index, OnNode, Reach, State, Topic, instance_order};
 
-use crate::catalog::{self, Found};
+use crate::catalog::{self, Family, Found, Instance, Location};
 use crate::ports;
 
 /// The most questions that one thread remembers.
@@ -37,6 +37,21 @@ struct Entry {
     /// On a client agent, what the servers send depends on the permissions of the agent's token, too.
     edition: u64,
     instances: Vec<Found>,
+    /// How many of them have only an IPv4 address.
+    ipv4_only: usize,
+}
+
+/// The healthy instances for a name.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Healthy<'s> {
+    pub(crate) instances: &'s [Found],
+    /// Resolvers ask for AAAA along with A. This saves searching all instances for an address that none has.
+    pub(crate) is_ipv4_only: bool,
+}
+
+fn count_ipv4_only(instances: &[Found]) -> usize {
+    let locations = instances.iter().map(|found| Instance::from(found).location(Family::V6));
+    locations.filter(|location| matches!(location, Some(Location::Address(address)) if address.is_ipv4())).count()
 }
 
 impl Cache {
@@ -72,7 +87,11 @@ impl Cache {
             let Some((node, service)) = now.or(before) else { continue };
             let id = instance_order(&node.name, &service.id);
             let found = entry.instances.binary_search_by(|it| instance_order(&it.node.name, &it.service.id).cmp(&id));
-            entry.instances.splice(found.map_or_else(|at| at..at, |at| at..at + 1), now.and_then(&select));
+            let old = found.map_or_else(|at| at..at, |at| at..at + 1);
+            let new = now.and_then(&select);
+            entry.ipv4_only -= count_ipv4_only(&entry.instances[old.clone()]);
+            entry.ipv4_only += count_ipv4_only(new.as_slice());
+            entry.instances.splice(old, new);
         }
         self.instances += entry.instances.len();
         entry.changed = changed;
@@ -90,7 +109,7 @@ impl Cache {
         tag: Option<&str>,
         port: Option<&str>,
         only_passing: bool,
-    ) -> Option<&[Found]> {
+    ) -> Option<Healthy<'_>> {
         let select = |(node, service): OnNode<'_>| {
             let status = catalog::served_status(state, service, tag, only_passing)?;
             ports::has(service, port).then(|| Found { node: node.clone(), service: service.clone(), status })
@@ -101,7 +120,7 @@ impl Cache {
             let is_made_up =
                 instances.is_empty() && (tag.or(port).is_some() || state.instances_of(reach, name).next().is_none());
             if is_made_up {
-                return Some(&[]);
+                return Some(Healthy::default());
             }
             if instances.len() > INSTANCES_MAX {
                 return None;
@@ -111,8 +130,11 @@ impl Cache {
             }
             self.instances += instances.len();
             let topic = Topic::health_of(reach, name);
-            self.entries.insert(asked.into(), Entry { changed: state.last_change(&topic), topic, edition, instances });
+            let changed = state.last_change(&topic);
+            let ipv4_only = count_ipv4_only(&instances);
+            self.entries.insert(asked.into(), Entry { changed, topic, edition, instances, ipv4_only });
         }
-        self.entries.get(asked).map(|entry| entry.instances.as_slice())
+        let entry = self.entries.get(asked)?;
+        Some(Healthy { instances: &entry.instances, is_ipv4_only: entry.ipv4_only == entry.instances.len() })
     }
 }

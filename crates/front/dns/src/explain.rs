@@ -7,6 +7,7 @@ use domain::base::iana::Rtype;
 use quorate_protocol::{Execution, Instance, Permissions};
 use quorate_state::{Check, CheckStatus, Reach, State};
 
+use crate::cache::Healthy;
 use crate::catalog::{self, Family, Found, Location};
 use crate::finder::Finder;
 use crate::foreign::Foreign;
@@ -121,10 +122,11 @@ impl Zone {
         let known = [Found { node: node.clone(), service: service.clone(), status: CheckStatus::Passing }];
         let foreign = Foreign::default();
         let mut random = Shuffle::new(1);
-        let mut finder = Finder::new((self, &self.domain), (empty, &foreign), &mut random, Some(&known), 1);
+        let known = Healthy { instances: &known, is_ipv4_only: false };
+        let mut finder = Finder::new((self, &self.domain), (empty, &foreign), &mut random, Some(known), 1);
         let answer = finder
             .answer(Lookup::Service { reach: Reach::Direct, name: &service.name, tag: None, port: None }, Rtype::SRV);
-        match finder.location_of(&(&known[0]).into(), Family::Any).filter(|_| !answer.answers.is_empty()) {
+        match finder.location_of(&(&known.instances[0]).into(), Family::Any).filter(|_| !answer.answers.is_empty()) {
             Some(Location::Address(_)) => Address::Ip,
             Some(Location::Name(_)) => Address::HostName,
             None => Address::Unusable,

@@ -10,6 +10,7 @@ use quorate_base::duration::GoDuration;
 use quorate_node::Subject;
 use quorate_state::{Node, Reach, Service, State, fold};
 
+use crate::cache::Healthy;
 use crate::catalog::{self, Found, Instance};
 use crate::foreign::Foreign;
 use crate::name::{Lookup, in_datacenter};
@@ -49,7 +50,7 @@ pub(crate) struct Finder<'s, 'r> {
     pub(crate) foreign: &'s Foreign,
     pub(crate) random: &'r mut Shuffle,
     /// The healthy instances of the requested service, if they are known already.
-    pub(crate) known: Option<&'s [Found]>,
+    pub(crate) known: Option<Healthy<'s>>,
     /// The most answers that are worth finding, since no message holds more.
     pub(crate) answers_max: usize,
     /// Names outside the zone that the answer leads to, and that no recursor was asked about yet.
@@ -77,7 +78,7 @@ impl<'s, 'r> Finder<'s, 'r> {
         (zone, domain): (&'s Zone, &'s Domain),
         (source, foreign): (&'s dyn Source, &'s Foreign),
         random: &'r mut Shuffle,
-        known: Option<&'s [Found]>,
+        known: Option<Healthy<'s>>,
         answers_max: usize,
     ) -> Self {
         Self {
@@ -171,9 +172,16 @@ impl<'s, 'r> Finder<'s, 'r> {
     /// Those instances that the agent's token may read.
     pub(crate) fn shown(&self, mut instances: Vec<Instance<'s>>) -> Vec<Instance<'s>> {
         if self.source.permissions().is_some() {
-            instances.retain(|instance| self.shows_node(&instance.node.name) && self.shows_service(instance.service));
+            instances.retain(|instance| is_shown(self.source, instance));
         }
         instances
+    }
+
+    /// Those instances that the agent's token may read, drawn one at a time in random order.
+    pub(crate) fn drawn(&mut self, all: &'s [Found]) -> impl Iterator<Item = Instance<'s>> + use<'s> {
+        let source = self.source;
+        let instances = self.random.positions(all.len()).map(move |at| Instance::from(&all[at]));
+        instances.filter(move |instance| is_shown(source, instance))
     }
 
     /// Whether the agent's token may read a node.
@@ -231,4 +239,12 @@ impl<'s, 'r> Finder<'s, 'r> {
         }
         state
     }
+}
+
+/// Whether the agent's token may read an instance and its node.
+fn is_shown(source: &dyn Source, instance: &Instance<'_>) -> bool {
+    let Instance { node, service, .. } = instance;
+    source
+        .permissions()
+        .is_none_or(|it| it.sees_node(&node.name) && it.sees_node(&service.node) && it.sees_service(&service.name))
 }

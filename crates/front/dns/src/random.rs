@@ -1,5 +1,7 @@
 //! Randomness for answers: a small generator that the caller seeds, so that the core stays pure.
 
+use std::collections::HashMap;
+
 /// Random numbers for shuffling. They spread load well enough, but are easy to guess. (xorshift64*, Vigna 2016.)
 #[derive(Clone, Debug)]
 pub struct Shuffle(u64);
@@ -28,5 +30,41 @@ impl Shuffle {
         for last in (1..items.len()).rev() {
             items.swap(last, self.below(last + 1));
         }
+    }
+
+    /// The numbers below `count` in a random order. Only those that are taken cost anything: this is a Fisher-Yates
+    /// shuffle that stores just the numbers that have moved.
+    pub(crate) fn positions(&mut self, count: usize) -> impl Iterator<Item = usize> + use<> {
+        let mut random = Self::new(self.next());
+        let mut moved: HashMap<usize, usize> = HashMap::new();
+        (0..count).rev().map(move |last| {
+            let chosen = random.below(last + 1);
+            let replacement = moved.get(&last).copied().unwrap_or(last);
+            moved.insert(chosen, replacement).unwrap_or(chosen)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_order_of_positions_is_equally_likely() {
+        let mut random = Shuffle::new(7);
+        let mut counts: HashMap<Vec<usize>, usize> = HashMap::new();
+        for _ in 0..12_000 {
+            *counts.entry(random.positions(4).collect()).or_default() += 1;
+        }
+        assert_eq!(counts.len(), 24);
+        for (order, count) in counts {
+            assert!((0..4).all(|it| order.contains(&it)) && (400..600).contains(&count), "{order:?}: {count}");
+        }
+    }
+
+    #[test]
+    fn positions_that_are_not_taken_cost_nothing() {
+        let mut positions = Shuffle::new(7).positions(usize::MAX);
+        assert_ne!(positions.next(), positions.next());
     }
 }
