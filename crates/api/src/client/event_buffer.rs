@@ -1,5 +1,7 @@
 //! Splits bytes into server-sent events as an agent writes them: lines end with a line feed, and the data is one line.
 
+use std::io::BufRead as _;
+
 use bytes::{Bytes, BytesMut};
 
 /// What ends an event.
@@ -24,19 +26,29 @@ impl EventBuffer {
 
     /// The next event, if all of it has arrived.
     pub(super) fn pop(&mut self) -> Option<Bytes> {
-        let Some(at) = self.bytes[self.searched..].windows(EVENT_END.len()).position(|it| it == EVENT_END) else {
-            self.searched = self.bytes.len().saturating_sub(1);
-            return None;
-        };
-        let length = std::mem::take(&mut self.searched) + at + EVENT_END.len();
-        Some(self.bytes.split_to(length).freeze())
+        let mut length = self.searched;
+        let is_whole = lines(&self.bytes[self.searched..]).any(|line| {
+            length += line.len();
+            self.bytes[..length].ends_with(EVENT_END)
+        });
+        self.searched = if is_whole { 0 } else { length };
+        is_whole.then(|| self.bytes.split_to(length).freeze())
     }
+}
+
+/// The lines, with their line feeds. `skip_until` searches a word at a time, and `split` only a byte.
+fn lines(mut rest: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let text = rest;
+        let length = rest.skip_until(b'\n').ok()?;
+        (length > 0).then_some(&text[..length])
+    })
 }
 
 /// The value of a field of an event; empty if it is absent.
 pub(super) fn field<'a>(event: &'a [u8], name: &str) -> &'a [u8] {
-    let mut lines = event.split(|byte| *byte == b'\n');
-    lines.find_map(|line| line.strip_prefix(name.as_bytes())?.strip_prefix(b": ")).unwrap_or_default()
+    let value = lines(event).find_map(|line| line.strip_prefix(name.as_bytes())?.strip_prefix(b": "));
+    value.and_then(|value| value.strip_suffix(b"\n")).unwrap_or_default()
 }
 
 #[cfg(test)]

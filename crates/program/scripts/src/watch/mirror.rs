@@ -1,4 +1,4 @@
-//! A copy of one prefix or service, kept current with `/v1/changes`. It gives the bytes of the list's own route.
+//! A copy of one prefix or service, kept current with `/v1/changes`. Each entry is formatted once, when it arrives.
 //!
 //! It uses long polls. Pushed events would queue up while a handler runs, and the next run must get the newest content.
 
@@ -8,12 +8,14 @@ use std::time::Duration;
 use quorate_api::changes::Changes;
 use quorate_api::client::{ChangeEvent, ChangeStream, Client, Error, Query, Subscription};
 use serde::Deserialize;
-use serde_json::value::RawValue;
+use serde_json::value::{RawValue, to_raw_value};
+
+use super::pair::Pair;
 
 /// The default wait of a blocking query.
 const WAIT: Duration = Duration::from_secs(300);
 
-/// Entries stay as the agent wrote them, so that handlers also get fields that this release doesn't know.
+/// Instances stay as the agent wrote them, so that handlers also get fields that this release doesn't know.
 type Rows = Vec<Box<RawValue>>;
 
 /// What identifies an entry, in the order of the list's own route.
@@ -32,12 +34,6 @@ impl RowId {
     fn of_instance(node: &str, id: &str) -> Self {
         Self::Instance(node.to_lowercase(), id.to_lowercase())
     }
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct KeyRow {
-    key: String,
 }
 
 #[derive(Deserialize)]
@@ -72,7 +68,7 @@ impl Mirror {
 
     /// Waits for a change, and returns the list's index. `None` if the copy is no longer exact.
     pub(super) async fn update(&mut self) -> Result<Option<u64>, Error> {
-        let changes = match self.stream.try_next::<Changes<Rows, Rows>>().await? {
+        let changes = match self.stream.try_next::<Changes<Vec<Pair>, Rows>>().await? {
             ChangeEvent::Change(changes) => changes,
             ChangeEvent::Snapshot(changes) => {
                 self.rows.clear();
@@ -82,14 +78,14 @@ impl Mirror {
         Ok(self.apply(changes))
     }
 
-    fn apply(&mut self, mut changes: Changes<Rows, Rows>) -> Option<u64> {
+    fn apply(&mut self, mut changes: Changes<Vec<Pair>, Rows>) -> Option<u64> {
         if let Some(list) = changes.prefixes.pop() {
             for key in list.deleted {
                 self.rows.remove(&RowId::of_key(key)?);
             }
-            for row in list.written {
-                let named: KeyRow = quorate_json::from_str(row.get()).ok()?;
-                self.rows.insert(RowId::of_key(named.key)?, row);
+            for pair in list.written {
+                let row = to_raw_value(&pair).ok()?;
+                self.rows.insert(RowId::of_key(pair.key)?, row);
             }
             return Some(list.index);
         }
@@ -104,8 +100,9 @@ impl Mirror {
         Some(list.index)
     }
 
-    /// The whole list.
+    /// The whole list, as handlers get it.
     pub(super) fn json(&self) -> String {
-        format!("[{}]", self.rows.values().map(|row| row.get()).collect::<Vec<_>>().join(","))
+        let rows = self.rows.values().flat_map(|row| [",", row.get()]).skip(1);
+        std::iter::once("[").chain(rows).chain(["]"]).collect::<Vec<_>>().concat()
     }
 }

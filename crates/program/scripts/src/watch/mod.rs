@@ -5,6 +5,7 @@
 //! listener. For a prefix or a service it fetches only what has changed, if the agent can do that.
 
 mod mirror;
+mod pair;
 mod plan;
 mod question;
 

@@ -98,18 +98,14 @@ impl Plan {
             self.mirror = self.question.mirror(&self.client, &self.query);
         }
         if let Some(mirror) = &mut self.mirror {
-            let answered = match mirror.update().await {
+            match mirror.update().await {
                 // A new mirror may start at a server that is behind the last answer.
-                Ok(Some(index)) if index >= self.query.index => self.question.answer_from(mirror, index),
-                // A second query would wait for a leader all over again.
-                Err(error) if error.to_string().contains(NO_LEADER) => return Err(error.to_string()),
-                Ok(_) | Err(_) => None,
-            };
-            if let Some(answered) = answered {
-                return Ok(answered);
+                Ok(Some(index)) if index >= self.query.index => return Ok(self.question.answer_from(mirror, index)),
+                // An election or a lost server says nothing about the route, so it is tried again after one answer.
+                Err(error) if error.status() == Some(500) => {}
+                Ok(_) | Err(_) => self.fell_back_at = Some(Instant::now()),
             }
             self.mirror = None;
-            self.fell_back_at = Some(Instant::now());
         }
         self.question.ask(&self.client, &self.query).await
     }

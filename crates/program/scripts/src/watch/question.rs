@@ -1,11 +1,10 @@
 //! The query of a watch, and the format of its answers.
 
-use quorate_api::KvPair;
 use quorate_api::client::{Client, Query, Subscription};
 use quorate_json::whitespace::compact;
-use serde::Serialize;
 
 use super::mirror::Mirror;
+use super::pair::Pair;
 
 const KV_PATH: &str = "/v1/kv/";
 const SERVICE_PATH: &str = "/v1/health/service/";
@@ -153,14 +152,11 @@ impl Question {
         Some(Mirror::new(client, &subscription, query))
     }
 
-    /// What the query would return at this index; `None` if the copy can't be decoded.
-    pub(super) fn answer_from(&self, mirror: &Mirror, index: u64) -> Option<Answered> {
+    /// What the query would return at this index.
+    pub(super) fn answer_from(&self, mirror: &Mirror, index: u64) -> Answered {
         let json = mirror.json();
-        let text = match self.kind {
-            Kind::KeyPrefix if json == "[]" => "null".to_owned(),
-            _ => self.text(json.as_bytes()).ok()?,
-        };
-        Some(Answered { index, hash: String::new(), text })
+        let text = if self.kind == Kind::KeyPrefix && json == "[]" { "null".to_owned() } else { json };
+        Answered { index, hash: String::new(), text }
     }
 
     /// The answer in the format that handlers get, without whitespace.
@@ -168,11 +164,10 @@ impl Question {
         if body == b"null" || matches!(self.kind, Kind::Plain | Kind::Event) {
             return Ok(String::from_utf8_lossy(&compact(body)).into_owned());
         }
-        let pairs: Vec<KvPair<'static>> = quorate_json::from_slice(body)?;
-        let mut pairs = pairs.iter().map(Pair::from);
+        let pairs: Vec<Pair> = quorate_json::from_slice(body)?;
         match self.kind {
-            Kind::Key => serde_json::to_string(&pairs.next()),
-            _ => serde_json::to_string(&pairs.collect::<Vec<_>>()),
+            Kind::Key => serde_json::to_string(&pairs.first()),
+            _ => serde_json::to_string(&pairs),
         }
     }
 
@@ -219,33 +214,4 @@ fn refuse_others(subject: &Subject, taken: &[&str]) -> Result<(), String> {
     let others: Vec<&str> =
         given.iter().filter(|(name, is_given)| *is_given && !taken.contains(name)).map(|(name, _)| *name).collect();
     if others.is_empty() { Ok(()) } else { Err(format!("Invalid parameters: [{}]", others.join(" "))) }
-}
-
-/// A key in the format of Consul's own client.
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct Pair<'a> {
-    key: &'a str,
-    create_index: u64,
-    modify_index: u64,
-    lock_index: u64,
-    flags: u64,
-    value: Option<String>,
-    session: &'a str,
-}
-
-impl<'a> From<&'a KvPair<'_>> for Pair<'a> {
-    fn from(pair: &'a KvPair<'_>) -> Self {
-        use base64::Engine as _;
-        let value = pair.value.as_ref().map(|_| base64::engine::general_purpose::STANDARD.encode(pair.value_bytes()));
-        Self {
-            key: &pair.key,
-            create_index: pair.create_index,
-            modify_index: pair.modify_index,
-            lock_index: pair.lock_index,
-            flags: pair.flags,
-            value,
-            session: &pair.session,
-        }
-    }
 }
