@@ -1,7 +1,9 @@
-"""Queries that span datacenters: prepared ones that fail over, those to all datacenters, and shared blocking ones."""
+"""Queries that span datacenters: prepared ones that fail over, those to all datacenters, shared blocking ones, and streams."""
 
+import http.client
 import json
 import os
+from typing import Any
 
 from clients import blocking, send_all
 from node import Node
@@ -99,3 +101,36 @@ def shared_blocking_queries(wan: Wan) -> None:
     assert all(watch.getresponse().read() == value for watch in watches)
     copies = (east.wan_bytes_received() - before) // VALUE_BYTES
     assert 1 <= copies <= COPIES_MAX, f"the value has crossed the link {copies} times"
+
+
+def next_event(stream: http.client.HTTPResponse, name: str) -> tuple[str, Any]:
+    """The id and the data of the next event other than `progress`, which must have this name."""
+    fields: dict[str, str] = {}
+    while "data" not in fields or fields["event"] == "progress":
+        line = stream.readline().decode()
+        assert line and not line.startswith(": keep-alive"), f"no {name} came"
+        field, _, value = line.strip().partition(": ")
+        fields = fields | {field: value} if field else {}
+    same(fields["event"], name)
+    return fields["id"], json.loads(fields["data"])
+
+
+@scenario
+def remote_changes(wan: Wan) -> None:
+    """`/v1/changes` follows a different datacenter, and its ids are valid there too."""
+    home, far = wan.federation("home", "far")
+    home.put("kv/app/here", b"1")
+    far.put("kv/app/there", b"1")
+    path = "changes?prefix=app/&service=web&dc=far"
+    (connection,) = send_all(home, [path])
+    stream = connection.getresponse()
+    _, snapshot = next_event(stream, "snapshot")
+    same(snapshot["Prefixes"][0]["Written"], far.read("kv/app/?recurse"))
+    far.register("web")
+    last_id, change = next_event(stream, "change")
+    same(change["Services"][0]["Written"], far.read("health/service/web"))
+    far.call("DELETE", "kv/app/there")
+    (resumed,) = send_all(far, [f"{path}&index={last_id}"])
+    for events in stream, resumed.getresponse():
+        _, change = next_event(events, "change")
+        same((change["Prefixes"][0]["Deleted"], change["Services"]), (["app/there"], []))

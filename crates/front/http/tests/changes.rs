@@ -124,6 +124,27 @@ async fn a_stream_resumes_or_says_that_it_starts_again() {
 }
 
 #[tokio::test]
+async fn an_index_from_before_a_restore_is_too_old() {
+    let running = start(settings()).await;
+    let mut client = Client::connect(running.address).await;
+    ask(&running, "PUT /v1/kv/a/kept", "x").await;
+    let archive = client.ask("GET /v1/snapshot", b"").await.body;
+    ask(&running, "PUT /v1/kv/a/lost", "x").await;
+    let index = running.index().to_string();
+    let mut open = Stream::open(&running, "prefix=a/", "").await;
+    let id = open.event("snapshot").await.id;
+    assert_eq!(client.ask("PUT /v1/snapshot", &archive).await.status, "200 OK");
+
+    let kept = ask(&running, "GET /v1/kv/a/kept", "").await;
+    let by_id = Stream::open(&running, "prefix=a/", &id).await;
+    let by_index = Stream::open(&running, &format!("prefix=a/&index={index}"), "").await;
+    for mut stream in [open, by_id, by_index] {
+        assert!(stream.event("reset").await.data["Message"].as_str().unwrap().contains("too old"));
+        assert_eq!(stream.event("snapshot").await.data["Prefixes"][0]["Written"], kept);
+    }
+}
+
+#[tokio::test]
 async fn a_quiet_stream_is_kept_alive_and_a_quiet_long_poll_ends() {
     let running = start(Settings { keep_alive_interval: Duration::from_millis(10), ..settings() }).await;
     let mut stream = Stream::open(&running, "prefix=a/", "").await;
@@ -135,15 +156,17 @@ async fn a_quiet_stream_is_kept_alive_and_a_quiet_long_poll_ends() {
 }
 
 #[tokio::test]
-async fn a_slow_reader_gets_only_the_newest_value() {
+async fn a_stalled_reader_delays_nobody_and_gets_only_the_newest_value() {
     let running = start(settings()).await;
     // The snapshot has 8 MB, which is more than the kernel buffers.
     for number in 0..12 {
         ask(&running, &format!("PUT /v1/kv/{number}"), &"x".repeat(500_000)).await;
     }
     let mut stream = Stream::open(&running, "prefix=", "").await;
+    let mut other = Stream::open(&running, &format!("prefix=&index={}", running.index()), "").await;
     for value in ["1", "2", "3"] {
         ask(&running, "PUT /v1/kv/k", value).await;
+        assert_eq!(other.event("change").await.data["Prefixes"][0]["Written"], ask(&running, "GET /v1/kv/k", "").await);
     }
     assert!(stream.block().await.starts_with("event: snapshot"));
     assert_eq!(stream.event("change").await.data["Prefixes"][0]["Written"], ask(&running, "GET /v1/kv/k", "").await);

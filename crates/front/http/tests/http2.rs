@@ -116,6 +116,37 @@ async fn the_answer_to_head_has_a_length_and_no_body() {
     assert_eq!(text(answer).await, "method POST not allowed");
 }
 
+/// Reads server-sent events, up to the end of one with this name.
+async fn events_until(body: &mut Incoming, name: &str) -> String {
+    let mut events = String::new();
+    while !(events.contains(&format!("event: {name}\n")) && events.ends_with("\n\n")) {
+        let frame = tokio::time::timeout(TIMEOUT, body.frame()).await.unwrap().unwrap().unwrap();
+        events.push_str(std::str::from_utf8(frame.data_ref().unwrap()).unwrap());
+    }
+    events
+}
+
+#[tokio::test]
+async fn streams_of_changes_share_a_connection_with_writes() {
+    let secured = secured(settings()).await;
+    let mut client = secured.client().await;
+    let mut streams = Vec::new();
+    for key in ["a", "b"] {
+        let answer = client.send_request(request(Method::GET, &format!("/v1/changes?prefix={key}"))).await.unwrap();
+        assert_eq!(answer.headers()["content-type"], "text/event-stream");
+        let mut body = answer.into_body();
+        events_until(&mut body, "snapshot").await;
+        streams.push((key, body));
+    }
+    // The second stream goes on after the first is dropped.
+    for (key, mut body) in streams {
+        let answer = client.send_request(request(Method::PUT, &format!("/v1/kv/{key}"))).await.unwrap();
+        assert_eq!(answer.status(), 200);
+        let events = events_until(&mut body, "change").await;
+        assert!(events.contains(&format!(r#""Key":"{key}""#)), "{events}");
+    }
+}
+
 #[tokio::test]
 async fn a_client_without_tls_gets_an_explanation() {
     let secured = secured(settings()).await;
