@@ -1,7 +1,7 @@
 //! Drops deleted tokens from the cache.
 //!
 //! Age alone drops nothing: `down_policy` promises that a token survives an outage, however long it was idle before.
-//! So whoever resolved an idle token is asked whether it still exists.
+//! So the sweep asks a server, or the primary datacenter, whether an idle token still exists.
 
 use std::sync::Arc;
 

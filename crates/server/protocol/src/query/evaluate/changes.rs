@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use quorate_state::{ChangedInstance, Index, Key, OnNode, Reach, State};
 
-use super::{Evaluator, LONG_ENTRIES, Rows, wanted_checks};
+use super::cost::LONG_ENTRIES;
+use super::health::wanted_checks;
+use super::{Evaluator, Rows};
 use crate::config::Site;
 use crate::permissions::{AclFilter, Permissions};
 use crate::query::feed::{Batch, Cursor, Patch, RowId, Source, Subscription};
