@@ -106,7 +106,7 @@ impl Permissions {
         }
     }
 
-    /// Differs between different rules, whoever holds them.
+    /// A digest of the rules. Tokens with the same rules have the same one.
     pub fn rules_digest(&self) -> Option<&[u8; 32]> {
         self.held.as_ref().map(|held| &held.digest)
     }
