@@ -27,6 +27,8 @@ func (e etcd) get(key string) []byte {
 
 func (e etcd) getConsistent(key string) []byte { return e.get(key) }
 
+func (e etcd) stream(key string) func() []byte { return e.watch(key) }
+
 func (e etcd) watch(key string) func() []byte {
 	// After a read, this server has applied all earlier writes, so the watch reports only later ones.
 	e.get(key)

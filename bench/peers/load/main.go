@@ -23,7 +23,8 @@ type client interface {
 	// get reads with the default consistency, and getConsistent asks a quorum.
 	get(key string) []byte
 	getConsistent(key string) []byte
-	// watch returns a function that waits for the key's next value.
+	// watch and stream return a function that waits for the key's next value.
+	stream(key string) func() []byte
 	watch(key string) func() []byte
 }
 
@@ -143,13 +144,13 @@ func gets(read func(client, string) []byte) {
 }
 
 // An operation ends when the last watcher has the value. So none can skip a value, and both programs deliver as many.
-func fanOut() {
+func fanOut(follow func(client, string) func() []byte) {
 	const key = "bench/watch"
 	writer := connect(0)
 	writer.put(key, value(0))
 	seen := make(chan []byte, *watchers)
 	for number := range *watchers {
-		next := connect(number).watch(key)
+		next := follow(connect(number), key)
 		go func() {
 			for {
 				seen <- next()
@@ -176,8 +177,10 @@ func main() {
 	case "consistent":
 		gets(client.getConsistent)
 	case "watch":
-		fanOut()
+		fanOut(client.watch)
+	case "stream":
+		fanOut(client.stream)
 	default:
-		log.Fatal("name a load: seed, put, get, consistent or watch")
+		log.Fatal("name a load: seed, put, get, consistent, watch or stream")
 	}
 }

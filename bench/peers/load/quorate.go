@@ -66,3 +66,27 @@ func (q quorate) watch(key string) func() []byte {
 		}
 	}
 }
+
+func (q quorate) stream(key string) func() []byte {
+	// After this read, the server has applied all earlier writes.
+	q.getConsistent(key)
+	url := fmt.Sprintf("http://%s/v1/changes?stale&prefix=%s", q.connection.RemoteAddr(), key)
+	check(must(http.NewRequest("GET", url, nil)).Write(q.connection))
+	events := bufio.NewReader(must(http.ReadResponse(q.reader, nil)).Body)
+	next := func() []byte {
+		for {
+			data, isData := bytes.CutPrefix(must(events.ReadSlice('\n')), []byte("data: "))
+			if !isData {
+				continue
+			}
+			var event struct{ Prefixes []struct{ Written []entry } }
+			check(json.Unmarshal(data, &event))
+			if len(event.Prefixes) > 0 {
+				return event.Prefixes[0].Written[0].Value
+			}
+		}
+	}
+	// The snapshot.
+	next()
+	return next
+}
