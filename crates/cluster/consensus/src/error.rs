@@ -186,6 +186,9 @@ pub enum TransportError {
     /// The connection broke, or there was no answer in time. Worth a retry.
     #[error("failed: {0}")]
     Failed(String),
+    /// The server is up and may have done it, but there is no room for its answer.
+    #[error("{0}")]
+    Unanswered(String),
     /// The server answered with an error.
     #[error("refused: {0}")]
     Refused(RpcError),

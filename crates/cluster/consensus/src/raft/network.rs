@@ -131,7 +131,7 @@ impl Network {
         answer.map_err(|error| match error {
             // A refusal does not answer the question. A server with a full disk is as good as unreachable for a while.
             TransportError::Unreachable(_) | TransportError::Refused(_) => Unreachable::new(&error).into(),
-            TransportError::Failed(_) => NetworkError::new(&error).into(),
+            TransportError::Failed(_) | TransportError::Unanswered(_) => NetworkError::new(&error).into(),
         })
     }
 

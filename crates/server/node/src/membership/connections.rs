@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_base::Host;
 use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcReply, Transport, TransportError, wire};
+use quorate_peer::Refusal::Unanswered;
 use quorate_peer::{Call, CallError, Endpoint, Outcome, Target};
 use quorate_protocol::{Refusal, Reply};
 use quorate_state::{FORMAT_FIRST, FORMAT_NEWEST, Format};
@@ -19,7 +20,7 @@ use super::choice::Choice;
 use crate::routing::calls::{CONSENSUS, EXTENSION, REQUEST};
 use crate::routing::members::{Presence, Server, Servers, distinct};
 use crate::routing::streams;
-use crate::routing::{Fault, Peers, Upstream};
+use crate::routing::{Fault, LATE, Peers, Upstream};
 
 /// How long an overdue server may stay silent before its connection is dropped. Longer than a busy machine's stalls.
 const SILENCE_IN_DOUBT: Duration = Duration::from_secs(1);
@@ -145,8 +146,17 @@ impl Peers for Connections {
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let endpoint = self.endpoint.clone();
         let target = self.target(to, &member.address);
-        let call = Call { kind: REQUEST, is_urgent: false, deadline: Instant::now() + at_most, request };
-        Box::pin(async move { endpoint.call(&target, call).await.map_err(|error| failure(&error)) })
+        let deadline = Instant::now() + at_most;
+        let call = Call { kind: REQUEST, is_urgent: false, deadline, request };
+        Box::pin(async move {
+            endpoint.call(&target, call).await.map_err(|error| match error {
+                // Near the deadline, this is how the server reports a timeout.
+                CallError::Refused(Unanswered(reason)) if Instant::now() + LATE < deadline => {
+                    TransportError::Unanswered(reason)
+                }
+                error => failure(&error),
+            })
+        })
     }
 
     fn fetch(

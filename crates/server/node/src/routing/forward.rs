@@ -322,10 +322,11 @@ impl Failure {
     fn of(error: &TransportError, is_write: bool, started: Instant) -> Self {
         match error {
             TransportError::Unreachable(_) => unreachable(is_write),
-            TransportError::Failed(_) | TransportError::Refused(_) if is_write => {
+            TransportError::Failed(_) | TransportError::Unanswered(_) | TransportError::Refused(_) if is_write => {
                 let waited_ms = started.elapsed().as_millis() as u64;
                 Self { refusal: ProposeError::Timeout { waited_ms }.into(), fault: Fault::Silent }
             }
+            TransportError::Unanswered(reason) => Self::answered(Refusal::LinkBusy(reason.clone())),
             TransportError::Failed(_) | TransportError::Refused(_) => {
                 Self { refusal: ReadError::NoLeader.into(), fault: Fault::Silent }
             }
@@ -399,6 +400,14 @@ impl Router {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn an_answer_without_room_is_not_blamed_on_the_leader() {
+        let error = TransportError::Unanswered("no room".to_owned());
+        let refusal = |is_write| Failure::of(&error, is_write, Instant::now()).refusal;
+        assert!(matches!(refusal(false), Refusal::LinkBusy(text) if text == "no room"));
+        assert!(Retry::after(&refusal(true)) == Retry::OutcomeUnknown);
+    }
 
     #[test]
     fn a_server_forwards_no_stale_query_as_such() {
