@@ -80,17 +80,25 @@ impl Listener {
     }
 }
 
+fn configure(stream: &TcpStream) -> io::Result<()> {
+    // Otherwise the kernel takes megabytes at once, and a client that reads them slowly seems to have stalled. Not all
+    // sandboxes have the option.
+    #[cfg(target_os = "linux")]
+    let _ = socket2::SockRef::from(stream).set_tcp_notsent_lowat(256 << 10);
+    // Answers are written in one piece, so there is nothing to wait for.
+    stream.set_nodelay(true)
+}
+
 impl Arrival {
     /// The stream, after the TLS handshake if there is one.
     pub(crate) async fn open(self) -> io::Result<Stream> {
         match self {
             Self::Tcp(stream) => {
-                // Answers are written in one piece, so there is nothing to wait for.
-                stream.set_nodelay(true)?;
+                configure(&stream)?;
                 Ok(Stream::Tcp(stream))
             }
             Self::Tls(stream, tls) => {
-                stream.set_nodelay(true)?;
+                configure(&stream)?;
                 let mut first = [0];
                 if stream.peek(&mut first).await? == 1 && first[0].is_ascii_uppercase() {
                     return Err(refuse_plain(stream).await);
