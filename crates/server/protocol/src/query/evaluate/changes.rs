@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
-use quorate_state::{ChangedInstance, Index, Key, OnNode, Reach, State};
+use quorate_state::{ChangedInstance, Index, Key, OnNode, Reach, State, bytes_of};
 
 use super::cost::LONG_ENTRIES;
 use super::health::wanted_checks;
@@ -19,6 +19,9 @@ use crate::query::{Answer, Indexed, Query};
 
 /// More changes than this are evaluated on another thread. These take about a millisecond.
 const LONG_CHANGES: usize = 128;
+/// A delta that names more removed rows than this becomes a snapshot. After a queue has been filled and emptied, only
+/// the snapshot may fit into a message.
+const REMOVED_BYTES_MAX: usize = 8 << 20;
 /// Evaluating this many instances takes only microseconds.
 const FEW_INSTANCES: usize = 16;
 
@@ -82,16 +85,21 @@ impl Evaluator {
         let cursor = subscription.cursor.filter(|cursor| cursor.is_valid_on(state, scope));
         let changed: Option<Vec<_>> =
             self.lists.iter().map(|list| list.changed(state, cursor?.index, usize::MAX)).collect();
-        let mut room = Room::all();
-        let mut patches = Vec::with_capacity(self.lists.len());
-        for (position, list) in self.lists.iter().enumerate() {
-            patches.push(match &changed {
-                Some(changed) => list.patch(&changed[position], state, site, permissions, &mut room)?,
-                None => Patch::whole(list.evaluate_rows(Rows::All, state, site, permissions, &mut room)?.into()),
-            });
+        let batch = |is_snapshot, patches| {
+            Ok(Answer::Changes(Box::new(Batch { cursor: Cursor::new(state, scope), is_snapshot, patches })))
+        };
+        if let Some(changed) = changed {
+            let mut room = Room::all();
+            let patches =
+                self.lists.iter().zip(&changed).map(|(list, it)| list.patch(it, state, site, permissions, &mut room));
+            let patches: Vec<Patch> = patches.collect::<Result<_, _>>()?;
+            if patches.iter().map(|patch| bytes_of(&patch.removed)).sum::<usize>() <= REMOVED_BYTES_MAX {
+                return batch(false, patches);
+            }
         }
-        let batch = Batch { cursor: Cursor::new(state, scope), is_snapshot: changed.is_none(), patches };
-        Ok(Answer::Changes(Box::new(batch)))
+        let mut room = Room::all();
+        let lists = self.lists.iter().map(|list| list.evaluate_rows(Rows::All, state, site, permissions, &mut room));
+        batch(true, lists.map(|answer| Ok(Patch::whole(answer?.into()))).collect::<Result<_, TooCostly>>()?)
     }
 
     pub(super) fn is_batch_long(
@@ -225,4 +233,33 @@ impl<'a> Changed<'a> {
 fn scope(subscription: &Subscription, site: Site<'_>, permissions: &Permissions) -> u64 {
     let scope = (site.datacenter, subscription.lists(), permissions.rules_digest(), permissions.learns_of_hidden());
     BuildHasherDefault::<DefaultHasher>::new().hash_one(scope)
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_state::{Changes, Command, KeyOperation, KeyValue, KeyVerb, Operation};
+
+    use super::*;
+    use crate::Caller;
+
+    #[test]
+    fn a_subscriber_that_missed_too_many_deletions_gets_a_snapshot() {
+        const KEY_BYTES: usize = 4_000;
+        for (keys, is_snapshot) in [(10, false), (REMOVED_BYTES_MAX / KEY_BYTES + 1, true)] {
+            let mut state = State::new();
+            let mut apply = |key: &str, verb| {
+                let operation = Operation::Key(KeyOperation { key: key.into(), verb });
+                state.apply(state.index() + 2, Command { now_ms: 1, operation }, &mut Changes::default());
+            };
+            for number in 0..keys {
+                let key = format!("q/{number}/{}", "x".repeat(KEY_BYTES));
+                apply(&key, KeyVerb::Set(KeyValue { value: b"1"[..].into(), flags: 0 }));
+            }
+            apply("q/", KeyVerb::DeleteTree);
+            let evaluator = Evaluator::new(Query::Keys("q/".into()).changes_after("2".parse().ok()).unwrap()).unwrap();
+            let site = Site { datacenter: "dc1", allows_by_default: true };
+            let answer = evaluator.evaluate(&state, site, &Permissions::all(Caller::anonymous())).unwrap();
+            assert_eq!(answer.answer.batch().unwrap().is_snapshot, is_snapshot);
+        }
+    }
 }
