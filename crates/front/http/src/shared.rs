@@ -178,15 +178,20 @@ impl Shared {
         is_waiting.then(|| Wait { seen: options.index, at_most: self.longest_wait(options.wait) })
     }
 
+    /// The wait that was asked for or the default, up to the limit.
+    pub(crate) fn allowed_wait(&self, asked_for: Option<GoDuration>) -> Duration {
+        let in_force = self.in_force();
+        let asked_for = asked_for.map(GoDuration::to_std).filter(|wait| !wait.is_zero());
+        asked_for.unwrap_or(in_force.terms.limits.wait_default).min(in_force.terms.limits.wait_max)
+    }
+
     /// How long to let a client wait for a change: what it asked for, within the limits, and up to a sixteenth more, so
     /// that clients that came together don't come back together.
     pub(crate) fn longest_wait(&self, asked_for: Option<GoDuration>) -> Duration {
         const JITTER_SHARE: u32 = 16;
         // Producing and sending the answer takes a moment, and the answer must not come later than the full sixteenth.
         const ANSWERING: Duration = Duration::from_millis(20);
-        let in_force = self.in_force();
-        let asked_for = asked_for.map(GoDuration::to_std).filter(|wait| !wait.is_zero());
-        let wait = asked_for.unwrap_or(in_force.terms.limits.wait_default).min(in_force.terms.limits.wait_max);
+        let wait = self.allowed_wait(asked_for);
         let jitter_max = (wait / JITTER_SHARE).saturating_sub(ANSWERING);
         let jitter = match u64::try_from(jitter_max.as_micros()) {
             Ok(limit @ 1..) => self.node.host().random.below(limit),

@@ -185,6 +185,7 @@ static HELP: &[(&str, &str)] = &[
     ("quorate.federation.link.up", "1 if a server of that datacenter answers, otherwise 0."),
     ("quorate.federation.replication.lag_seconds", "How far a copy is behind at most; on the leader only."),
     ("quorate.feed.deltas", "Batches of the change feed that had only the changed rows."),
+    ("quorate.feed.evaluated", "Evaluations of a snapshot or of changes. Equal subscribers share one."),
     ("quorate.feed.snapshots", "Batches of the change feed that had whole lists."),
     ("quorate.fsm.restore", "Time to put a restored state in place in ms."),
     ("quorate.gossip.answers_missed", "Answers to queries that were lost because they were not taken in time."),

@@ -65,6 +65,18 @@ impl Workers {
         if is_long { self.run(work).await } else { Ok(work()) }
     }
 
+    /// Runs work that first waits in a queue of its own, which is bounded elsewhere. Refused only if there is no memory
+    /// left for the result.
+    pub(crate) async fn run_after<T: Send + 'static>(
+        &self,
+        queue: &Permits,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Refusal> {
+        let permit = queue.wait().await;
+        self.account.check_room()?;
+        self.run_always(permit.during(work)).await.ok_or_else(Refusal::stopping)
+    }
+
     /// Runs work that can't be refused, and is bounded elsewhere, on another thread. `None` if the process is ending.
     pub fn run_always<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> BoxFuture<'_, Option<T>> {
         Box::pin(async move {

@@ -9,7 +9,7 @@ use quorate_base::panics::OrAbort as _;
 use quorate_protocol::Indexed;
 
 use super::asked::Asked;
-use super::batches::Batches;
+use super::feed::batches::Batches;
 use crate::local::generations::Generations;
 use crate::store::watch::Watch;
 
@@ -17,8 +17,6 @@ use crate::store::watch::Watch;
 const ANSWER_BYTES: usize = 512;
 /// Bases get this many times the memory of current answers, so that a summary of 200,000 instances fits.
 const BASES_FACTOR: usize = 5;
-/// Batches get this many times that memory, so that a starting fleet finds the snapshots of all its services.
-const BATCHES_FACTOR: usize = 8;
 
 /// The table of cached answers.
 pub(crate) struct AnswerCache {
@@ -39,7 +37,7 @@ impl AnswerCache {
         Self {
             current: Mutex::new(Generations::new(bytes_max)),
             bases: Mutex::new(Generations::new(BASES_FACTOR * bytes_max)),
-            batches: Batches::new(BATCHES_FACTOR * bytes_max),
+            batches: Batches::new(bytes_max),
         }
     }
 

@@ -9,6 +9,7 @@ use quorate_state::Index;
 use super::Reads;
 use super::asked::{Asked, Evaluated};
 use crate::client::{Part, ViewKey};
+use crate::local::workers::Permits;
 
 /// Prepares a query for evaluation. If its filter has patterns, it is compiled on another thread once it has a
 /// permit: that takes up to about 10 ms, and a client may send many.
@@ -19,14 +20,14 @@ pub(crate) async fn ready(node: &Reads, asked: Asked) -> Result<Evaluated, Refus
 /// The answer on the current state, with the index of that state. If it takes a long time, it is computed on another
 /// thread once it has a permit.
 pub(crate) async fn answer(node: &Arc<Reads>, evaluated: &Evaluated) -> Result<(Index, Arc<Indexed>), Refusal> {
-    let evaluation = Evaluation::new(node, evaluated);
+    let evaluation = Evaluation::new(node, evaluated)?;
     node.workers.run_if_long(evaluation.is_long(), move || evaluation.run()).await?
 }
 
 /// Evaluates a parked query, and prepares the answer for comparison with the last one. This runs for each change to
 /// what the query watches, and the number of parked queries is already limited.
 pub(crate) async fn next_answer(node: &Arc<Reads>, evaluated: &Evaluated) -> Result<(Index, Arc<Indexed>), Refusal> {
-    let evaluation = Evaluation::new(node, evaluated);
+    let evaluation = Evaluation::new(node, evaluated)?;
     if evaluation.is_long() {
         let find = move || {
             let (until, answer) = evaluation.run()?;
@@ -38,6 +39,25 @@ pub(crate) async fn next_answer(node: &Arc<Reads>, evaluated: &Evaluated) -> Res
     let (until, answer) = evaluation.run()?;
     prepare_to_compare(node, &answer).await;
     Ok((until, answer))
+}
+
+/// Evaluates a batch of the feed, and counts the bytes of its rows. Long work waits in `queue`, which refuses nobody:
+/// the number of subscribers is already limited.
+pub(super) async fn batch(node: &Arc<Reads>, asked: &Asked, queue: &Permits) -> Result<(Arc<Indexed>, usize), Refusal> {
+    let has_patterns = asked.query.has_patterns();
+    let asked = asked.clone();
+    let reads = node.clone();
+    let prepare = move || Evaluation::new(&reads, &Evaluated::new(asked)?);
+    let run = |evaluation: Evaluation| {
+        let (_, answer) = evaluation.run()?;
+        let bytes = answer.answer.bytes();
+        Ok((answer, bytes))
+    };
+    if has_patterns {
+        return node.workers.run_after(queue, move || run(prepare()?)).await?;
+    }
+    let evaluation = prepare()?;
+    if evaluation.is_long() { node.workers.run_after(queue, move || run(evaluation)).await? } else { run(evaluation) }
 }
 
 /// Computes the fingerprint of a long answer on another thread, where it blocks nobody.
@@ -67,10 +87,13 @@ enum Input {
 }
 
 impl Evaluation {
-    fn new(node: &Arc<Reads>, Evaluated { asked, evaluator }: &Evaluated) -> Self {
-        let view = node.role.client().and_then(|it| it.views.get(&ViewKey::of(&asked.permissions, &asked.query)?));
-        let input = match view {
-            Some(part) => Input::View(part),
+    fn new(node: &Arc<Reads>, Evaluated { asked, evaluator }: &Evaluated) -> Result<Self, Refusal> {
+        let input = match node.role.client() {
+            // A client agent's own state is empty, and its view may have been dropped a moment ago.
+            Some(client) => {
+                let view = ViewKey::of(&asked.permissions, &asked.query).and_then(|key| client.views.get(&key));
+                Input::View(view.ok_or_else(|| client.no_state())?)
+            }
             None if evaluator.is_worth_updating(&node.store.published()) => Input::Update(node.cache.base(asked)),
             None => Input::State,
         };
@@ -79,7 +102,7 @@ impl Evaluation {
             Input::View(_) => Permissions::all(Caller::anonymous()),
             Input::State | Input::Update(_) => asked.permissions.clone(),
         };
-        Self { node: node.clone(), evaluator: evaluator.clone(), permissions, input }
+        Ok(Self { node: node.clone(), evaluator: evaluator.clone(), permissions, input })
     }
 
     fn is_long(&self) -> bool {

@@ -5,7 +5,6 @@
 //! its [`Waiting`] and in the parked query. Subscribers get only what has changed, from the `feed`.
 
 mod asked;
-mod batches;
 mod blocking;
 mod cache;
 mod evaluation;
@@ -147,15 +146,14 @@ impl Reads {
 
     /// The answer to a query as it is now.
     async fn answer(self: &Arc<Self>, asked: Asked, freshness: Freshness) -> Result<Reply, Refusal> {
+        if matches!(asked.query, Query::Changes(_)) {
+            return Ok(shared(Box::pin(feed::batches::next(self, &asked)).await?, freshness));
+        }
         if !asked.query.is_cached() {
             let (_, answer) = evaluation::answer(self, &evaluation::ready(self, asked).await?).await?;
             return Ok(Reply::Answered(Answered::new(answer, freshness)));
         }
-        let cached = match asked.query {
-            Query::Changes(_) => feed::cached_snapshot(self, &asked),
-            _ => self.cache.get(&asked),
-        };
-        if let Some(answer) = cached {
+        if let Some(answer) = self.cache.get(&asked) {
             self.store.metrics.answers_hit.increment();
             return Ok(Reply::Answered(Answered {
                 is_shared: true,
@@ -164,12 +162,6 @@ impl Reads {
             }));
         }
         self.store.metrics.answers_missed.increment();
-        if matches!(asked.query, Query::Changes(_)) {
-            let evaluated = evaluation::ready(self, asked).await?;
-            let (_, answer) = evaluation::answer(self, &evaluated).await?;
-            feed::share(self, &evaluated.asked, None, &answer)?;
-            return Ok(Reply::Answered(Answered::new(answer, freshness)));
-        }
         // Register the watch first, so that a change during evaluation invalidates the answer. Without a watch, the
         // answer is not cached.
         let topics = asked.query.topics(&self.store.published());

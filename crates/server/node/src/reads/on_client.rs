@@ -31,6 +31,7 @@ pub(crate) async fn ask(node: &Arc<Reads>, client: &Arc<Client>, request: &Reque
             let Some((asked, freshness)) = view_of(&node, &client, &caller, &ask).await else { return Err(refusal) };
             match node.answer(asked, freshness).await {
                 Ok(Reply::Answered(known)) if known.answer.index < wait.seen => Err(refusal),
+                Err(Refusal::NotRead(_)) => Err(refusal),
                 reply => reply,
             }
         }));

@@ -44,6 +44,8 @@ pub(crate) struct Metrics {
     pub(crate) feed_snapshots: Counter,
     /// Batches of the change feed with changed rows only.
     pub(crate) feed_deltas: Counter,
+    /// Batches with changes that were evaluated, and not shared.
+    pub(crate) feed_evaluated: Counter,
     /// Queries answered from the cache.
     pub(crate) answers_hit: Counter,
     /// Cacheable queries that missed the cache.
@@ -97,6 +99,7 @@ impl Metrics {
             parked: registry.gauge("consul.rpc.queries_blocking"),
             parked_evaluated: registry.counter("quorate.http.parked.evaluated"),
             feed_snapshots: registry.counter("quorate.feed.snapshots"),
+            feed_evaluated: registry.counter("quorate.feed.evaluated"),
             feed_deltas: registry.counter("quorate.feed.deltas"),
             parked_woken: registry.counter("quorate.http.parked.woken"),
             answers_hit: registry.counter("quorate.http.answers.hit"),

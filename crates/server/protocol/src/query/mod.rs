@@ -388,8 +388,8 @@ impl Query {
     pub fn is_cached(&self) -> bool {
         match self {
             Self::Summary(query) => query.is_of_everything(),
-            // Many agents start with a snapshot of the same service.
-            Self::Changes(it) => it.cursor.is_none() && !it.lists().iter().any(|list| matches!(list, Self::Keys(_))),
+            // Batches have a cache of their own.
+            Self::Changes(_) => false,
             Self::Keys(_)
             | Self::KeyNames { .. }
             | Self::Nodes { .. }

@@ -59,11 +59,13 @@ impl Subscriber {
 
     /// Waits for the batch after a cursor.
     pub(super) async fn after(self: &Arc<Self>, cursor: Cursor) -> Result<Delivery, Refused> {
+        // Without jitter, equal streams of a client agent share one request to a server.
+        let wait = self.server.allowed_wait(None);
         let request = Request {
             datacenter: self.remote.clone().unwrap_or_default(),
             caller: caller_with(&self.token, &self.server),
             client: self.peer,
-            body: self.query(Some(cursor), Some(self.server.longest_wait(None))),
+            body: self.query(Some(cursor), Some(wait)),
         };
         let served = self.server.node.serve(request).await;
         self.receive(Some(cursor), served).await

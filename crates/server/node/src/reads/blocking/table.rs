@@ -111,7 +111,8 @@ impl Parked {
         self.charge_bytes(client, &evaluated.asked, evaluated.weight_bytes())
     }
 
-    fn charge_bytes(&self, client: Option<IpAddr>, asked: &Asked, bytes: usize) -> Result<Charge, NoRoom> {
+    /// Charges a client for memory that is held while its query waits.
+    pub(crate) fn charge_bytes(&self, client: Option<IpAddr>, asked: &Asked, bytes: usize) -> Result<Charge, NoRoom> {
         let mut charge = self.account.open(client);
         match asked.permissions.is_anonymous() {
             true => charge.add_anonymous(bytes)?,

@@ -34,10 +34,20 @@ impl Cursor {
         Self { index: state.index(), provenance: Some(Provenance { second: state.clock_seconds(), scope }) }
     }
 
-    /// The cursor of a later state on which the rows are the same.
-    pub fn moved_to(self, state: &State) -> Self {
-        let provenance = self.provenance.map(|it| Provenance { second: state.clock_seconds(), ..it });
-        Self { index: state.index(), provenance }
+    /// The position of a state, for no subscription in particular.
+    pub fn of(state: &State) -> Self {
+        Self::new(state, 0)
+    }
+
+    /// The cursor at a later position where the rows are the same.
+    pub fn moved_to(self, later: Self) -> Self {
+        let provenance = self.provenance.zip(later.provenance).map(|(own, it)| Provenance { scope: own.scope, ..it });
+        Self { provenance, ..later }
+    }
+
+    /// Whether it is only an index, and so doesn't come from a batch.
+    pub fn is_bare(self) -> bool {
+        self.provenance.is_none()
     }
 
     /// Whether the subscriber may have seen more than this state has.

@@ -2,20 +2,31 @@
 //!
 //! A subscriber that waits is a watch and a cursor. Nothing is queued for it.
 
+pub(super) mod batches;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
-use quorate_protocol::feed::Batch;
-use quorate_protocol::{Answer, Answered, Ask, Consistency, Indexed, Query, Refusal, Reply, Request, Served};
+use quorate_protocol::feed::{Batch, Cursor};
+use quorate_protocol::{Answered, Ask, Consistency, Query, Refusal, Reply, Request, Served};
 use quorate_state::Index;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-use super::asked::{Asked, Evaluated};
+use super::Reads;
+use super::asked::Asked;
 use super::blocking::{Ended, while_fresh};
-use super::{Reads, evaluation};
 use crate::routing::LeaderWait;
 use crate::store::watch::{Watch, Woken};
+
+/// The memory of each list but the first: its watch, its copies and its place in a batch.
+const LIST_BYTES: usize = 1 << 10;
+/// No rate limit counts the changes that a subscriber doesn't get. So after one of those, it lets changes collect for
+/// this long for each list but the first. That is a thousand times what looking at a list takes.
+const COLLECT_PER_LIST: Duration = Duration::from_micros(500);
+/// What is added if patterns have to be compiled.
+const COLLECT_FOR_PATTERNS: Duration = Duration::from_millis(100);
 
 /// Answers a [`Query::Changes`].
 pub(super) async fn ask(
@@ -35,14 +46,18 @@ pub(super) async fn ask(
     };
     let deadline = Instant::now() + while_fresh(wait, consistency, freshness).at_most;
     let permit = reads.parked.take_permit_for(request.client, &asked)?;
-    let evaluated = evaluation::ready(reads, asked).await?;
-    let charge = reads.parked.charge(request.client, &evaluated)?;
+    let bytes = asked.weight_bytes() + LIST_BYTES * (asked.query.lists().len() - 1);
+    let charge = reads.parked.charge_bytes(request.client, &asked, bytes)?;
+    if asked.query.cursor().is_some_and(Cursor::is_bare) {
+        // No earlier batch has shown that the filters are valid.
+        batches::next(reads, &asked).await?;
+    }
     let mut subscriber = Box::new(Subscriber {
         reads: reads.clone(),
         // The watch comes first. Any later change is then either seen by an evaluation or wakes the watch.
-        watch: reads.store.watch(&evaluated.asked.topics(&reads.store.published()))?,
+        watch: reads.store.watch(&asked.topics(&reads.store.published()))?,
         nudges: reads.parked.nudges(),
-        evaluated,
+        asked,
         lists_index: None,
         filtered: BTreeMap::new(),
     });
@@ -54,28 +69,10 @@ pub(super) async fn ask(
     })))
 }
 
-/// A cached snapshot with a new cursor, because its own may be too old to continue at.
-pub(super) fn cached_snapshot(reads: &Reads, asked: &Asked) -> Option<Arc<Indexed>> {
-    let state = reads.store.snapshot();
-    let cached = reads.cache.batches.get(asked, None, asked.query.index(&state))?;
-    let renew = |batch: &mut Batch| {
-        if !batch.cursor.is_ahead_of(&state) {
-            batch.cursor = batch.cursor.moved_to(&state);
-        }
-    };
-    edited(&cached, renew).ok()
-}
-
-/// Keeps a batch for other subscribers. It is copied, because the original counts as memory held for clients.
-pub(super) fn share(reads: &Reads, asked: &Asked, from: Option<Index>, answer: &Indexed) -> Result<(), Refusal> {
-    reads.cache.batches.insert(asked, from, edited(answer, |_| {})?);
-    Ok(())
-}
-
 struct Subscriber {
     reads: Arc<Reads>,
     /// Its cursor moves past the changes that the subscriber doesn't get, so each is looked at once.
-    evaluated: Evaluated,
+    asked: Asked,
     /// The index that the lists had at the cursor. `None` if they had already changed when the subscriber came.
     lists_index: Option<Index>,
     watch: Watch,
@@ -87,7 +84,7 @@ struct Subscriber {
 impl Subscriber {
     async fn wait(&mut self, deadline: Instant) -> Result<Ended, Refusal> {
         loop {
-            if let Some(ended) = Box::pin(self.evaluate()).await? {
+            if let Some(ended) = Box::pin(self.evaluate(deadline)).await? {
                 return Ok(ended);
             }
             let is_over = tokio::select! {
@@ -105,32 +102,42 @@ impl Subscriber {
     }
 
     /// `None` if the wait goes on.
-    async fn evaluate(&mut self) -> Result<Option<Ended>, Refusal> {
-        if !self.reads.acl.has_same_permissions(&self.evaluated.asked.permissions).await {
+    async fn evaluate(&mut self, deadline: Instant) -> Result<Option<Ended>, Refusal> {
+        if !self.reads.acl.has_same_permissions(&self.asked.permissions).await {
             return Ok(Some(Ended::Nothing));
         }
-        let query = &self.evaluated.asked.query;
+        let query = &self.asked.query;
         let index = query.index(&self.reads.store.published());
         if query.cursor().is_some_and(|cursor| index <= cursor.index) {
             self.lists_index = Some(index);
             return Ok(None);
         }
-        let answer = next_batch(&self.reads, &self.evaluated, self.lists_index, index).await?;
+        let answer = match self.lists_index {
+            Some(lists_index) => batches::next_from(&self.reads, &self.asked, lists_index).await?,
+            None => batches::next(&self.reads, &self.asked).await?,
+        };
         let batch = answer.answer.batch()?;
         if !batch.is_empty() {
             return Ok(Some(Ended::News(answer)));
         }
         self.skip(batch, answer.index);
+        drop(answer);
+        self.collect_changes(deadline).await;
         Ok(None)
     }
 
+    async fn collect_changes(&self, deadline: Instant) {
+        let query = &self.asked.query;
+        let pause = COLLECT_PER_LIST * (query.lists().len() as u32 - 1)
+            + COLLECT_FOR_PATTERNS * u32::from(query.has_patterns());
+        if !pause.is_zero() {
+            sleep_until(deadline.min(Instant::now() + pause)).await;
+        }
+    }
+
     fn skip(&mut self, batch: &Batch, lists_index: Index) {
-        // Only a running evaluation shares the evaluator.
-        let Some(evaluator) = Arc::get_mut(&mut self.evaluated.evaluator) else { return };
-        for query in [&mut evaluator.query, &mut self.evaluated.asked.query] {
-            if let Query::Changes(subscription) = query {
-                subscription.cursor = Some(batch.cursor);
-            }
+        if let Query::Changes(subscription) = &mut self.asked.query {
+            subscription.cursor = Some(batch.cursor);
         }
         self.lists_index = Some(lists_index);
         let patches = batch.patches.iter().enumerate();
@@ -143,11 +150,11 @@ impl Subscriber {
         consistency: Consistency,
         wait: LeaderWait,
     ) -> Result<Reply, Refusal> {
-        let Self { reads, evaluated, filtered, .. } = *self;
-        let reply = reads.answer_after_wait(evaluated.asked, consistency, 0, ended, wait).await?;
+        let Self { reads, asked, filtered, .. } = *self;
+        let reply = reads.answer_after_wait(asked, consistency, 0, ended, wait).await?;
         let mut answered = reply.into_answered()?;
         if !filtered.is_empty() && !answered.content().batch()?.is_snapshot {
-            answered.answer = edited(&answered.answer, |batch| {
+            answered.answer = batches::edited(&reads, &answered.answer, |batch| {
                 for (position, patch) in batch.patches.iter_mut().enumerate() {
                     patch.is_filtered = patch.is_filtered.or(filtered.get(&position).copied());
                 }
@@ -157,37 +164,10 @@ impl Subscriber {
     }
 }
 
-/// The batch after a subscriber's cursor. Of those whom a change wakes, the first evaluates it for the others.
-async fn next_batch(
-    reads: &Arc<Reads>,
-    evaluated: &Evaluated,
-    from: Option<Index>,
-    to: Index,
-) -> Result<Arc<Indexed>, Refusal> {
-    if from.is_some()
-        && let Some(answer) = reads.cache.batches.get(&evaluated.asked, from, to)
-    {
-        return Ok(answer);
-    }
-    let (_, answer) = evaluation::answer(reads, evaluated).await?;
-    // One subscriber's old cursor must not make the others start over.
-    if from.is_some() && !answer.answer.batch()?.is_snapshot {
-        share(reads, &evaluated.asked, from, &answer)?;
-    }
-    Ok(answer)
-}
-
-/// An answer with a changed copy of its batch. The written rows are shared.
-fn edited(answer: &Indexed, edit: impl FnOnce(&mut Batch)) -> Result<Arc<Indexed>, Refusal> {
-    let mut batch = Box::new(answer.answer.batch()?.clone());
-    edit(&mut batch);
-    Ok(Arc::new(Indexed::new(answer.index, Answer::Changes(batch))))
-}
-
 fn counted(reads: &Reads, answered: Answered) -> Result<Reply, Refusal> {
     match answered.content().batch()?.is_snapshot {
         true => reads.store.metrics.feed_snapshots.increment(),
         false => reads.store.metrics.feed_deltas.increment(),
     }
-    Ok(Reply::Answered(Answered { is_shared: false, ..answered }))
+    Ok(Reply::Answered(answered))
 }

@@ -1,0 +1,77 @@
+//! What many or large subscriptions cost a server.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_protocol::feed::{Batch, Cursor, Subscription};
+use quorate_protocol::{Ask, Consistency, HealthQuery, Query, Tags, Wait};
+use quorate_state::{KeyOperation, KeyValue, KeyVerb, Node, Operation, Registration, Service, TxnOperation};
+use tokio::time::sleep;
+
+use crate::cluster::world::*;
+
+async fn batch(world: &World, lists: Vec<Query>, cursor: Option<Cursor>) -> Batch {
+    let query = Subscription::new(lists).unwrap().after(cursor);
+    let ask = Ask { wait: Some(Wait::for_batch(Duration::from_secs(3))), ..now(query, Consistency::Default) };
+    world.ask(world.leader(), ask).await.unwrap().content().batch().unwrap().clone()
+}
+
+async fn set(world: &World, keys: impl Iterator<Item = String>) {
+    let verb = KeyVerb::Set(KeyValue { value: b"1"[..].into(), flags: 0 });
+    let sets = keys.map(|key| TxnOperation::Key(KeyOperation { key: key.as_str().into(), verb: verb.clone() }));
+    world.node(world.leader()).propose(Operation::Txn(sets.collect())).await.unwrap();
+}
+
+async fn delete(world: &World, prefix: &str) {
+    let operation = Operation::Key(KeyOperation { key: prefix.into(), verb: KeyVerb::DeleteTree });
+    world.node(world.leader()).propose(operation).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_change_reaches_all_subscribers_and_equal_ones_share_it() {
+    // More than may wait for a worker.
+    const SUBSCRIBERS: u64 = 1_200;
+    let world = World::start().await;
+    let evaluated = || world.metric(world.leader(), "quorate.feed.evaluated");
+    for kinds in [1, SUBSCRIBERS] {
+        for part in 0..3 {
+            set(&world, (0..50).map(|number| format!("app/{part}/{number}"))).await;
+        }
+        let index = batch(&world, vec![Query::Keys("app/".into())], None).await.cursor.index;
+        let before = evaluated();
+        let subscribers = (0..SUBSCRIBERS).map(|number| {
+            let own = Query::Keys(format!("own/{}", number % kinds).as_str().into());
+            batch(&world, vec![Query::Keys("app/".into()), own], index.to_string().parse().ok())
+        });
+        let change = async {
+            until("all wait", async || world.waits_at(world.leader()) >= SUBSCRIBERS).await;
+            delete(&world, "app/").await;
+        };
+        let (batches, ()) = tokio::join!(join_all(subscribers), change);
+        assert!(batches.iter().all(|batch| batch.patches[0].removed.len() == 150));
+        assert_eq!(evaluated() - before, kinds);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_large_subscription_is_not_evaluated_for_each_change_that_it_does_not_get() {
+    let world = World::start().await;
+    let list = |number| HealthQuery {
+        service: format!("s{number}").into(),
+        tags: Tags::new(["rare"].into_iter()),
+        ..HealthQuery::default()
+    };
+    let lists: Vec<_> = (0..1_000).map(|number| Query::Health(list(number).into())).collect();
+    let cursor = batch(&world, lists.clone(), None).await.cursor;
+    let changes = async {
+        for number in 0..40 {
+            let node = Node { name: format!("n{number}"), address: "10.1.0.1".into(), ..Node::default() };
+            let service = Some(Service { name: "s0".into(), ..Service::default() });
+            let registration = Registration { node, service, ..Registration::default() };
+            world.propose(world.leader(), Operation::Register(Box::new(registration))).await;
+            sleep(Duration::from_millis(20)).await;
+        }
+    };
+    assert!(tokio::join!(batch(&world, lists, Some(cursor)), changes).0.is_empty());
+    assert!(world.metric(world.leader(), "quorate.feed.evaluated") < 10);
+}
