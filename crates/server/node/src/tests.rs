@@ -11,8 +11,8 @@ use quorate_base::Host;
 use quorate_base::metrics::Registry;
 use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcReply, Transport, TransportError};
 use quorate_protocol::{
-    Answer, Answered, Ask, Body, Caller, Consistency, Evaluator, Freshness, Permissions, Query, Refusal, Reply, Wait,
-    message,
+    Answer, Answered, Ask, Body, Caller, Consistency, Evaluator, FilterText, Freshness, HealthQuery, Permissions,
+    Query, Refusal, Reply, Request, Wait, message,
 };
 use quorate_state::{Changes, Command, FORMAT_NEWEST, Format, Node, Operation, Registration, Service, State};
 use tokio::sync::watch;
@@ -32,6 +32,8 @@ struct Servers {
     entries_sent: AtomicUsize,
     /// How long answers spend in transit.
     delay: watch::Sender<Duration>,
+    /// What every new query gets instead of an answer.
+    refusal: watch::Sender<Option<Refusal>>,
 }
 
 struct Present<'a>(&'a AtomicUsize);
@@ -46,6 +48,9 @@ impl Servers {
     async fn answer(&self, request: Bytes) -> Bytes {
         let (request, format) = message::decode_request(&request).expect("a request");
         let Body::Ask(ask) = request.body else { panic!("only queries are asked: {request:?}") };
+        if let Some(refusal) = self.refusal.borrow().clone() {
+            return message::encode_reply(&Err(refusal), format);
+        }
         self.queries.fetch_add(1, Ordering::Relaxed);
         let _present = Present(&self.queries);
         let evaluator = Evaluator::new(ask.query).expect("a filter");
@@ -125,6 +130,7 @@ async fn start() -> (Handle, Arc<Servers>) {
         queries: AtomicUsize::new(0),
         entries_sent: AtomicUsize::new(0),
         delay: watch::Sender::default(),
+        refusal: watch::Sender::default(),
     });
     let peers: Arc<dyn Peers> = Arc::new(ToState(servers.clone()));
     let config = Config { peers: Some(peers), ..Config::new(NodeId::from_u128(4), "c4", Registry::default()) };
@@ -159,6 +165,37 @@ async fn a_view_is_current_as_long_as_it_is_used_and_then_forgotten() {
     }
     sleep(Duration::from_mins(7)).await;
     assert_eq!((instances(&node, "web"), servers.queries.load(Ordering::Relaxed)), (None, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_view_that_servers_are_too_busy_to_update_stays_and_shows_its_age() {
+    let (node, servers) = start().await;
+    let age_ms = || client(&node).contact().freshness_within(Consistency::STALE).expect("any age").last_contact_ms;
+    servers.register("one");
+    client(&node).learn(&service("web"), Consistency::STALE).await.expect("an answer");
+    servers.refusal.send_replace(Some(quorate_protocol::Busy { limit: 1 }.into()));
+    servers.register("two");
+    sleep(Duration::from_mins(1)).await;
+    assert_eq!((instances(&node, "web"), age_ms() >= 60_000), (Some(1), true));
+    servers.refusal.send_replace(None);
+    sleep(Duration::from_secs(2)).await;
+    assert_eq!((instances(&node, "web"), age_ms()), (Some(2), 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_whose_view_is_dropped_goes_to_a_server() {
+    let (node, servers) = start().await;
+    servers.register("one");
+    client(&node).learn(&service("web"), Consistency::STALE).await.expect("an answer");
+    let filter = FilterText::new(br#"Node.Node matches "o.e""#);
+    let query = Query::Health(HealthQuery { service: "web".into(), filter, ..HealthQuery::default() }.into());
+    let ask = Ask { query, consistency: Consistency::STALE, wait: None, near: None };
+    let request = Request::by(Caller::anonymous(), Body::Ask(ask));
+    // The read waits while its pattern is compiled.
+    let forget = async { client(&node).views.forget(&service("web"), &node.0.store.watches) };
+    let (served, ()) = tokio::join!(node.serve(request), forget);
+    let answered = served.reply().await.and_then(Reply::into_answered).expect("an answer");
+    assert_eq!(answered.content().health().expect("instances").len(), 1);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,12 +1,14 @@
 //! Tracks whether servers are responding, and when contact was lost.
 //!
 //! A view is current as long as its blocking query is parked on a server that is in contact with the leader. Otherwise
-//! the query fails, on either side, and the agent tries the servers in turn until one responds.
+//! the query fails, on either side, and the agent tries the servers in turn until one responds. A server may
+//! also be too busy to update a view. All views report the age of the oldest.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use quorate_base::panics::OrAbort as _;
 use quorate_protocol::{Consistency, Freshness};
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -20,6 +22,26 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(5);
 pub(crate) struct Contact {
     lost_since: ArcSwapOption<Instant>,
     regained: Notify,
+    /// When each [`Lag`] began, oldest first.
+    lags: Mutex<Vec<Instant>>,
+    /// A copy of the first, which can be read without a lock.
+    lagging_since: ArcSwapOption<Instant>,
+}
+
+/// Makes the views age for as long as it lives.
+pub(super) struct Lag<'a> {
+    contact: &'a Contact,
+    since: Instant,
+}
+
+impl Drop for Lag<'_> {
+    fn drop(&mut self) {
+        let mut lags = self.contact.lags.lock().or_abort();
+        if let Ok(position) = lags.binary_search(&self.since) {
+            lags.remove(position);
+        }
+        self.contact.lagging_since.store(lags.first().copied().map(Arc::new));
+    }
 }
 
 impl Contact {
@@ -32,10 +54,21 @@ impl Contact {
     pub(crate) fn freshness_within(&self, consistency: Consistency) -> Option<Freshness> {
         let Consistency::Stale(age_max) = consistency else { return None };
         let age_max = age_max.unwrap_or(Duration::MAX);
-        let Some(since) = self.lost_since() else { return (age_max >= NOTICED_WITHIN).then_some(Freshness::LEADER) };
+        let lost_since = self.lost_since();
+        let oldest = lost_since.into_iter().chain(self.lagging_since.load().as_deref().copied()).min();
+        let Some(since) = oldest else { return (age_max >= NOTICED_WITHIN).then_some(Freshness::LEADER) };
         let age = since.elapsed() + NOTICED_WITHIN;
         let last_contact_ms = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
-        (age <= age_max).then_some(Freshness { known_leader: false, last_contact_ms })
+        (age <= age_max).then_some(Freshness { known_leader: lost_since.is_none(), last_contact_ms })
+    }
+
+    /// Records that a view can't be updated, although servers respond.
+    pub(super) fn lag(&self) -> Lag<'_> {
+        let mut lags = self.lags.lock().or_abort();
+        let since = Instant::now();
+        lags.push(since);
+        self.lagging_since.store(Some(Arc::new(lags[0])));
+        Lag { contact: self, since }
     }
 
     /// Records that a server responded.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_protocol::feed::Cursor;
 use quorate_protocol::{Answered, Ask, Consistency, Indexed, Query, Refusal, Wait};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::views::Use;
 use super::{Client, Part, ViewKey};
@@ -18,8 +18,6 @@ const IDLE: Duration = Duration::from_mins(3);
 const WAIT: Duration = Duration::from_mins(5);
 /// A server that has heard from its leader this recently reports changes without asking it.
 const IN_TOUCH: Consistency = Consistency::Stale(Some(Duration::from_millis(500)));
-/// How long a view is kept while a busy server refuses to update it. Readers expect no more staleness than this.
-const BUSY_MAX: Duration = Duration::from_secs(4);
 /// How long to wait for a change at upstream servers, which don't end a wait when the caller's permissions change.
 const UPSTREAM_WAIT: Duration = Duration::from_mins(1);
 /// The pause after no server has answered.
@@ -115,9 +113,11 @@ impl Client {
 
     async fn keep_current(&self, view_key: &ViewKey, mut part: Arc<Part>) {
         let mut was_lost = false;
-        let mut busy_since = None;
+        let mut lag = None;
         loop {
-            let news = match self.next_from_feed(view_key, &part).await.transpose() {
+            // Only an answer shows that the view has caught up.
+            let wait = lag.is_none().then_some(WAIT);
+            let news = match self.next_from_feed(view_key, &part, wait).await.transpose() {
                 Some(news) => news,
                 // After an outage the cluster may be a rebuilt one, with smaller indices.
                 None if was_lost => Box::pin(self.fetch(view_key, Consistency::Default)).await,
@@ -130,7 +130,7 @@ impl Client {
                     if !self.views.replace(view_key, news.clone(), &self.store.watches) {
                         return;
                     }
-                    busy_since = None;
+                    lag = None;
                     if std::mem::replace(&mut part, news).edition == part.edition {
                         continue;
                     }
@@ -140,8 +140,16 @@ impl Client {
                 Err(Refusal::Denied(_)) => break,
                 // No server is responding, which the reported age of all views reflects.
                 Err(_) if self.contact().lost_since().is_some() => self.router.jittered(RETRY),
-                // Starting over would cost that server more.
-                Err(Refusal::Busy(_)) if busy_since.get_or_insert_with(Instant::now).elapsed() < BUSY_MAX => {
+                // Starting over would cost that server more, and readers that accept a stale answer would get none.
+                // `Other` includes this agent's `rpc_rate`.
+                Err(
+                    Refusal::Busy(_)
+                    | Refusal::RateLimited(_)
+                    | Refusal::NoRoom(_)
+                    | Refusal::LinkBusy(_)
+                    | Refusal::Other(_),
+                ) => {
+                    lag.get_or_insert_with(|| self.contact().lag());
                     self.router.jittered(RETRY)
                 }
                 // Only this view's query was refused. The view would go stale unnoticed.
@@ -152,14 +160,22 @@ impl Client {
         self.views.forget(view_key, &self.store.watches);
     }
 
-    /// Waits for the next batch. `None` if there is no feed for this subject.
-    async fn next_from_feed(&self, view_key: &ViewKey, part: &Arc<Part>) -> Result<Option<Arc<Part>>, Refusal> {
+    /// Gets the next batch. `None` if there is no feed for this subject.
+    async fn next_from_feed(
+        &self,
+        view_key: &ViewKey,
+        part: &Arc<Part>,
+        wait: Option<Duration>,
+    ) -> Result<Option<Arc<Part>>, Refusal> {
         let Some(query) = self.changes_after(view_key, part.cursor) else { return Ok(None) };
         // Without a cursor, only the leader's state is certain to be no older than the view.
         let consistency = if part.cursor.is_some() { IN_TOUCH } else { Consistency::Default };
         let ask = Ask { query, consistency, wait: None, near: None };
-        let wait = Wait::for_batch(self.router.jittered(WAIT));
-        let reply = self.queries.wait("".into(), view_key.permissions.caller().clone(), ask, wait).await;
+        let caller = view_key.permissions.caller().clone();
+        let reply = match wait {
+            Some(wait) => self.queries.wait("".into(), caller, ask, Wait::for_batch(self.router.jittered(wait))).await,
+            None => Box::pin(self.queries.current(caller, ask)).await,
+        };
         self.apply(view_key, Some(part.clone()), reply).await
     }
 
