@@ -32,6 +32,8 @@ struct Servers {
     entries_sent: AtomicUsize,
     /// How long answers spend in transit.
     delay: watch::Sender<Duration>,
+    /// How many queries were not refused.
+    admitted: AtomicUsize,
     /// What every new query gets instead of an answer.
     refusal: watch::Sender<Option<Refusal>>,
 }
@@ -51,6 +53,7 @@ impl Servers {
         if let Some(refusal) = self.refusal.borrow().clone() {
             return message::encode_reply(&Err(refusal), format);
         }
+        self.admitted.fetch_add(1, Ordering::Relaxed);
         self.queries.fetch_add(1, Ordering::Relaxed);
         let _present = Present(&self.queries);
         let evaluator = Evaluator::new(ask.query).expect("a filter");
@@ -130,6 +133,7 @@ async fn start() -> (Handle, Arc<Servers>) {
         queries: AtomicUsize::new(0),
         entries_sent: AtomicUsize::new(0),
         delay: watch::Sender::default(),
+        admitted: AtomicUsize::new(0),
         refusal: watch::Sender::default(),
     });
     let peers: Arc<dyn Peers> = Arc::new(ToState(servers.clone()));
@@ -180,6 +184,15 @@ async fn a_view_that_servers_are_too_busy_to_update_stays_and_shows_its_age() {
     servers.refusal.send_replace(None);
     sleep(Duration::from_secs(2)).await;
     assert_eq!((instances(&node, "web"), age_ms()), (Some(2), 0));
+
+    // With nothing to catch up on, the first request that is admitted must be the last.
+    servers.refusal.send_replace(Some(quorate_protocol::Busy { limit: 1 }.into()));
+    servers.register("three");
+    sleep(Duration::from_secs(10)).await;
+    servers.admitted.store(0, Ordering::Relaxed);
+    servers.refusal.send_replace(None);
+    sleep(Duration::from_secs(4)).await;
+    assert_eq!((instances(&node, "web"), age_ms(), servers.admitted.load(Ordering::Relaxed)), (Some(3), 0, 1));
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,6 +1,7 @@
 //! Keeps views current: each waits on a server. Services follow the change feed. Nodes are small and are fetched
 //! whole, like everything from servers that have no feed.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,6 +21,8 @@ const WAIT: Duration = Duration::from_mins(5);
 const IN_TOUCH: Consistency = Consistency::Stale(Some(Duration::from_millis(500)));
 /// How long to wait for a change at upstream servers, which don't end a wait when the caller's permissions change.
 const UPSTREAM_WAIT: Duration = Duration::from_mins(1);
+/// A query that a server has neither refused nor answered after this long is waiting for a change.
+const PARKED_AFTER: Duration = Duration::from_secs(2);
 /// The pause after no server has answered.
 const RETRY: Duration = Duration::from_secs(1);
 /// How long to batch changes, per entry, after a view was sent whole. A large service changes constantly.
@@ -115,21 +118,22 @@ impl Client {
         let mut was_lost = false;
         let mut lag = None;
         loop {
-            // Only an answer shows that the view has caught up.
-            let wait = lag.is_none().then_some(WAIT);
-            let news = match self.next_from_feed(view_key, &part, wait).await.transpose() {
-                Some(news) => news,
-                // After an outage the cluster may be a rebuilt one, with smaller indices.
-                None if was_lost => Box::pin(self.fetch(view_key, Consistency::Default)).await,
-                None => Box::pin(self.next_whole(view_key, &part)).await,
+            let mut next = pin!(self.next(view_key, part.clone(), was_lost));
+            let news = tokio::select! {
+                biased;
+                news = &mut next => news,
+                () = sleep(PARKED_AFTER), if lag.is_some() => {
+                    lag = None;
+                    next.await
+                }
             };
-            was_lost = news.is_err();
             let pause = match news {
                 Ok(news) => {
                     // Even with the same index: the caller's permissions may have changed.
                     if !self.views.replace(view_key, news.clone(), &self.store.watches) {
                         return;
                     }
+                    was_lost = false;
                     lag = None;
                     if std::mem::replace(&mut part, news).edition == part.edition {
                         continue;
@@ -139,16 +143,13 @@ impl Client {
                 // The view must not outlive its caller's token.
                 Err(Refusal::Denied(_)) => break,
                 // No server is responding, which the reported age of all views reflects.
-                Err(_) if self.contact().lost_since().is_some() => self.router.jittered(RETRY),
+                Err(_) if self.contact().lost_since().is_some() => {
+                    was_lost = true;
+                    self.router.jittered(RETRY)
+                }
                 // Starting over would cost that server more, and readers that accept a stale answer would get none.
                 // `Other` includes this agent's `rpc_rate`.
-                Err(
-                    Refusal::Busy(_)
-                    | Refusal::RateLimited(_)
-                    | Refusal::NoRoom(_)
-                    | Refusal::LinkBusy(_)
-                    | Refusal::Other(_),
-                ) => {
+                Err(Refusal::Busy(_) | Refusal::RateLimited(_) | Refusal::Other(_)) => {
                     lag.get_or_insert_with(|| self.contact().lag());
                     self.router.jittered(RETRY)
                 }
@@ -160,22 +161,24 @@ impl Client {
         self.views.forget(view_key, &self.store.watches);
     }
 
-    /// Gets the next batch. `None` if there is no feed for this subject.
-    async fn next_from_feed(
-        &self,
-        view_key: &ViewKey,
-        part: &Arc<Part>,
-        wait: Option<Duration>,
-    ) -> Result<Option<Arc<Part>>, Refusal> {
+    /// Waits for the next version of a view. That is one request, so a low rate limit delays it but can't prevent it.
+    async fn next(&self, view_key: &ViewKey, part: Arc<Part>, was_lost: bool) -> Result<Arc<Part>, Refusal> {
+        match self.next_from_feed(view_key, &part).await? {
+            Some(news) => Ok(news),
+            // After an outage the cluster may be a rebuilt one, with smaller indices.
+            None if was_lost => Box::pin(self.fetch(view_key, Consistency::Default)).await,
+            None => Box::pin(self.next_whole(view_key, &part)).await,
+        }
+    }
+
+    /// Waits for the next batch. `None` if there is no feed for this subject.
+    async fn next_from_feed(&self, view_key: &ViewKey, part: &Arc<Part>) -> Result<Option<Arc<Part>>, Refusal> {
         let Some(query) = self.changes_after(view_key, part.cursor) else { return Ok(None) };
         // Without a cursor, only the leader's state is certain to be no older than the view.
         let consistency = if part.cursor.is_some() { IN_TOUCH } else { Consistency::Default };
         let ask = Ask { query, consistency, wait: None, near: None };
-        let caller = view_key.permissions.caller().clone();
-        let reply = match wait {
-            Some(wait) => self.queries.wait("".into(), caller, ask, Wait::for_batch(self.router.jittered(wait))).await,
-            None => Box::pin(self.queries.current(caller, ask)).await,
-        };
+        let wait = Wait::for_batch(self.router.jittered(WAIT));
+        let reply = self.queries.wait("".into(), view_key.permissions.caller().clone(), ask, wait).await;
         self.apply(view_key, Some(part.clone()), reply).await
     }
 
