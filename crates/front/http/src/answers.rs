@@ -10,7 +10,7 @@ use bytes::Bytes;
 use hyper::header::{CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderValue, X_CONTENT_TYPE_OPTIONS};
 use quorate_base::metrics::{Gauge, Registry};
 use quorate_base::panics::OrAbort as _;
-use quorate_node::Generations;
+use quorate_node::{Generations, Permits};
 use quorate_protocol::Indexed;
 use tokio::sync::OnceCell;
 
@@ -87,6 +87,8 @@ pub(crate) type Slot = Arc<OnceCell<Arc<Rendered>>>;
 pub(crate) struct RenderedAnswers {
     answers: Mutex<Generations<Key, Entry>>,
     bytes: Gauge,
+    /// The queue of long events. One change may need more of them rendered than the usual queue holds.
+    pub(crate) events: Permits,
 }
 
 /// The address of an answer in memory, how it is shown, and whether it is indented. No other answer can have that
@@ -108,7 +110,11 @@ fn key(answer: &Arc<Indexed>, form: Form, pretty: bool) -> Key {
 impl RenderedAnswers {
     /// A table of roughly this many bytes at most; with 0 it keeps nothing.
     pub(crate) fn new(bytes_max: usize, registry: &Registry) -> Self {
-        Self { answers: Mutex::new(Generations::new(bytes_max)), bytes: registry.gauge("quorate.http.answers.bytes") }
+        Self {
+            answers: Mutex::new(Generations::new(bytes_max)),
+            bytes: registry.gauge("quorate.http.answers.bytes"),
+            events: Permits::default(),
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, Generations<Key, Entry>> {

@@ -65,13 +65,17 @@ impl Workers {
         if is_long { self.run(work).await } else { Ok(work()) }
     }
 
-    /// Runs work that first waits in a queue of its own, which is bounded elsewhere. Refused only if there is no memory
-    /// left for the result.
-    pub(crate) async fn run_after<T: Send + 'static>(
+    /// Like [`Self::run_if_long`], but long work waits in a queue that is bounded elsewhere. It is refused only if
+    /// there is no memory left for the result.
+    pub async fn queue_if_long<T: Send + 'static>(
         &self,
+        is_long: bool,
         queue: &Permits,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Refusal> {
+        if !is_long {
+            return Ok(work());
+        }
         let permit = queue.wait().await;
         self.account.check_room()?;
         self.run_always(permit.during(work)).await.ok_or_else(Refusal::stopping)

@@ -41,23 +41,16 @@ pub(crate) async fn next_answer(node: &Arc<Reads>, evaluated: &Evaluated) -> Res
     Ok((until, answer))
 }
 
-/// Evaluates a batch of the feed, and counts the bytes of its rows. Long work waits in `queue`, which refuses nobody:
-/// the number of subscribers is already limited.
-pub(super) async fn batch(node: &Arc<Reads>, asked: &Asked, queue: &Permits) -> Result<(Arc<Indexed>, usize), Refusal> {
-    let has_patterns = asked.query.has_patterns();
-    let asked = asked.clone();
-    let reads = node.clone();
-    let prepare = move || Evaluation::new(&reads, &Evaluated::new(asked)?);
-    let run = |evaluation: Evaluation| {
-        let (_, answer) = evaluation.run()?;
-        let bytes = answer.answer.bytes();
-        Ok((answer, bytes))
-    };
-    if has_patterns {
-        return node.workers.run_after(queue, move || run(prepare()?)).await?;
-    }
-    let evaluation = prepare()?;
-    if evaluation.is_long() { node.workers.run_after(queue, move || run(evaluation)).await? } else { run(evaluation) }
+/// Evaluates a batch of the feed, and gives it to `finish` on the same thread. Long work waits in `queue`, which
+/// refuses nobody: the number of subscribers is already limited.
+pub(super) async fn batch<T: Send + 'static>(
+    node: &Arc<Reads>,
+    evaluated: &Evaluated,
+    queue: &Permits,
+    finish: impl FnOnce(Arc<Indexed>) -> T + Send + 'static,
+) -> Result<T, Refusal> {
+    let evaluation = Evaluation::new(node, evaluated)?;
+    node.workers.queue_if_long(evaluation.is_long(), queue, move || Ok(finish(evaluation.run()?.1))).await?
 }
 
 /// Computes the fingerprint of a long answer on another thread, where it blocks nobody.

@@ -1,5 +1,6 @@
 //! What many or large subscriptions cost a server.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -74,4 +75,28 @@ async fn a_large_subscription_is_not_evaluated_for_each_change_that_it_does_not_
     };
     assert!(tokio::join!(batch(&world, lists, Some(cursor)), changes).0.is_empty());
     assert!(world.metric(world.leader(), "quorate.feed.evaluated") < 10);
+}
+
+#[tokio::test(start_paused = true)]
+async fn writes_elsewhere_do_not_keep_subscribers_from_sharing_an_answer() {
+    let world = World::start().await;
+    let leader = world.leader();
+    let after = async |cursor| {
+        world.write(leader, "other", &format!("{:?}", tokio::time::Instant::now())).await.unwrap();
+        let query = Query::Keys("app/".into()).changes_after(cursor).unwrap();
+        world.ask(leader, now(query, Consistency::Consistent)).await.unwrap().answer
+    };
+    world.write(leader, "app/a", "1").await.unwrap();
+    let snapshot = after(None).await;
+    assert!(Arc::ptr_eq(&snapshot, &after(None).await));
+    let first = snapshot.answer.batch().unwrap().cursor;
+    let second = after(Some(first)).await.answer.batch().unwrap().cursor;
+    assert!(second.index > first.index);
+
+    // A subscriber that starts over gets that snapshot, but no older cursor.
+    let reset = after(format!("{}-0-0", second.index).parse().ok()).await;
+    assert!(reset.answer.batch().is_ok_and(|batch| batch.is_snapshot && batch.cursor.index >= second.index));
+
+    world.write(leader, "app/a", "2").await.unwrap();
+    assert!(Arc::ptr_eq(&after(Some(first)).await, &after(Some(second)).await));
 }

@@ -106,7 +106,7 @@ impl Subscriber {
             let body = server.large.count(text.into())?;
             Ok::<_, Refused>(Arc::new(Rendered::new(Encoded { status: StatusCode::OK, content: Content::Text, body })))
         };
-        self.server.node.workers().run_if_long(is_long, render).await?
+        self.server.node.workers().queue_if_long(is_long, &self.server.answers.events, render).await?
     }
 }
 

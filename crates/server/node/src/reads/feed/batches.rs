@@ -7,15 +7,18 @@
 //! that, and other expensive requests wait only for the few batches that are running.
 
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
+use arc_swap::ArcSwapOption;
 use quorate_base::panics::OrAbort as _;
-use quorate_protocol::feed::{Batch, Cursor};
-use quorate_protocol::{Answer, Indexed, Query, Refusal};
+use quorate_protocol::{Evaluator, Indexed, Query, Refusal};
 use quorate_state::Index;
+use tokio::sync::OnceCell;
+use tokio::time::Instant;
 
 use crate::local::generations::Generations;
 use crate::local::workers::Permits;
-use crate::reads::asked::Asked;
+use crate::reads::asked::{Asked, Evaluated};
 use crate::reads::{Reads, evaluation};
 
 /// What a batch takes besides its query and its rows.
@@ -23,6 +26,8 @@ const BATCH_BYTES: usize = 512;
 /// Short batches get this many times the memory of long ones, so that a starting fleet finds the snapshots of all its
 /// services. Long ones count as memory held for clients.
 const SHORT_FACTOR: usize = 8;
+/// How long a batch is given out. Servers must still be able to continue at its cursor after a long wait.
+const SHARED_FOR: Duration = Duration::from_mins(1);
 
 /// The last snapshot and the last delta of each subscription.
 pub(crate) struct Batches {
@@ -30,6 +35,7 @@ pub(crate) struct Batches {
     /// Subscribers that start over must not delay those that are current.
     snapshots: Permits,
     deltas: Permits,
+    patterns: Permits,
 }
 
 #[derive(PartialEq, Eq, Hash)]
@@ -46,8 +52,24 @@ struct Entry {
     /// `None` for a snapshot.
     from: Option<Index>,
     to: Index,
-    /// The first subscriber holds the lock while it evaluates the batch.
-    batch: Arc<tokio::sync::Mutex<Option<Arc<Indexed>>>>,
+    /// When the first batch up to `to` was asked for.
+    since: Instant,
+    batch: Arc<OnceCell<Arc<Indexed>>>,
+    /// The last batch up to `to`, from any index. Subscribers that resume have different cursors for the same rows.
+    last: Arc<ArcSwapOption<Indexed>>,
+    evaluator: Arc<OnceCell<Arc<Evaluator>>>,
+}
+
+impl Entry {
+    fn new(from: Option<Index>, to: Index, evaluator: Arc<OnceCell<Arc<Evaluator>>>) -> Self {
+        Self { from, to, since: Instant::now(), batch: Arc::default(), last: Arc::default(), evaluator }
+    }
+
+    /// The memory of what it has taken over from the entry before it. The rows are estimated.
+    fn inherited_bytes(&self) -> usize {
+        self.evaluator.get().map_or(0, |it| it.weight_bytes())
+            + self.last.load().as_ref().map_or(0, |it| it.weight_bytes())
+    }
 }
 
 impl Key {
@@ -64,7 +86,7 @@ impl Key {
 impl Batches {
     pub(crate) fn new(bytes_max: usize) -> Self {
         let entries = Mutex::new(Generations::new(SHORT_FACTOR * bytes_max));
-        Self { entries, snapshots: Permits::default(), deltas: Permits::default() }
+        Self { entries, snapshots: Permits::default(), deltas: Permits::default(), patterns: Permits::default() }
     }
 
     /// Forgets the batches that nobody has asked for since the last call.
@@ -76,19 +98,23 @@ impl Batches {
     fn entry(&self, asked: &Asked, from: Option<Index>, to: Index) -> Entry {
         let key = Key::of(asked);
         let mut entries = self.entries.lock().or_abort();
-        if let Some(entry) = entries.get(&key).filter(|entry| entry.from == from && entry.to == to) {
-            return entry.clone();
-        }
-        let entry = Entry { from, to, batch: Arc::default() };
-        entries.insert(key, entry.clone(), BATCH_BYTES + asked.weight_bytes());
+        let entry = match entries.get(&key) {
+            Some(known) if known.to != to || known.since.elapsed() >= SHARED_FOR => {
+                Entry::new(from, to, known.evaluator.clone())
+            }
+            Some(known) if known.from != from => Entry { from, batch: Arc::default(), ..known.clone() },
+            Some(known) => return known.clone(),
+            None => Entry::new(from, to, Arc::default()),
+        };
+        entries.insert(key, entry.clone(), BATCH_BYTES + asked.weight_bytes() + entry.inherited_bytes());
         entry
     }
 
     /// Counts a finished batch, which keeps `row_bytes` of rows alive after they are deleted.
-    fn weigh(&self, asked: &Asked, entry: &Entry, answer: &Indexed, row_bytes: usize) {
+    fn weigh(&self, evaluated: &Evaluated, entry: &Entry, answer: &Indexed, row_bytes: usize) {
         let factor = if answer.answer.is_long() { SHORT_FACTOR } else { 1 };
-        let weight = BATCH_BYTES + asked.weight_bytes() + factor * answer.weight_bytes().max(row_bytes);
-        let key = Key::of(asked);
+        let weight = BATCH_BYTES + evaluated.weight_bytes() + factor * answer.weight_bytes().max(row_bytes);
+        let key = Key::of(&evaluated.asked);
         let mut entries = self.entries.lock().or_abort();
         if entries.get(&key).is_some_and(|current| Arc::ptr_eq(&current.batch, &entry.batch)) {
             entries.insert(key, entry.clone(), weight);
@@ -111,42 +137,46 @@ pub(super) async fn next_from(reads: &Arc<Reads>, asked: &Asked, lists_index: In
 async fn shared(reads: &Arc<Reads>, asked: &Asked, from: Option<Index>) -> Result<Arc<Indexed>, Refusal> {
     let batches = &reads.cache.batches;
     let queue = if from.is_none() { &batches.snapshots } else { &batches.deltas };
-    let (to, now) = {
-        let state = reads.store.published();
-        (asked.query.index(&state), Cursor::of(&state))
-    };
+    let to = asked.query.index(&reads.store.published());
     if from >= Some(to) {
         // Nothing has changed, so all that matters is a new cursor.
-        return Ok(evaluation::batch(reads, asked, queue).await?.0);
+        let evaluated = compiled(reads, asked, &OnceCell::new()).await?;
+        return evaluation::batch(reads, &evaluated, queue, |answer| answer).await;
     }
     let entry = batches.entry(asked, from, to);
-    let mut batch = entry.batch.lock().await;
-    let answer = match batch.take() {
-        Some(known) if from.is_none() => renewed(reads, known, now)?,
-        Some(known) => known,
-        None => {
-            reads.store.metrics.feed_evaluated.increment();
-            let (answer, row_bytes) = evaluation::batch(reads, asked, queue).await?;
-            batches.weigh(asked, &entry, &answer, row_bytes);
-            answer
-        }
+    let evaluate = || async {
+        reads.store.metrics.feed_evaluated.increment();
+        let evaluated = compiled(reads, asked, &entry.evaluator).await?;
+        let last = entry.last.clone();
+        let finish = move |answer: Arc<Indexed>| (answer.answer.bytes(), deduplicated(&last, answer));
+        let (row_bytes, answer) = evaluation::batch(reads, &evaluated, queue, finish).await?;
+        batches.weigh(&evaluated, &entry, &answer, row_bytes);
+        Ok::<_, Refusal>(answer)
     };
-    Ok(batch.insert(answer).clone())
+    entry.batch.get_or_try_init(evaluate).await.cloned()
 }
 
-/// Moves a snapshot's cursor up to a state with the same rows. Its own may be too old to continue at.
-fn renewed(reads: &Reads, snapshot: Arc<Indexed>, now: Cursor) -> Result<Arc<Indexed>, Refusal> {
-    if snapshot.answer.batch()?.cursor.index >= now.index {
-        return Ok(snapshot);
+/// Compiles a subscription's filters, unless that was done for an earlier batch.
+async fn compiled(reads: &Reads, asked: &Asked, known: &OnceCell<Arc<Evaluator>>) -> Result<Evaluated, Refusal> {
+    let compile = || async {
+        let own = asked.clone();
+        let compile = move || Evaluated::new(own).map(|evaluated| evaluated.evaluator);
+        reads.workers.queue_if_long(asked.query.has_patterns(), &reads.cache.batches.patterns, compile).await?
+    };
+    let evaluator = known.get_or_try_init(compile).await?.after(asked.query.cursor());
+    Ok(Evaluated { asked: asked.clone(), evaluator: Arc::new(evaluator.ok_or_else(Refusal::wrong_reply)?) })
+}
+
+/// The last batch if it has the same rows, so that they are rendered only once. Otherwise this one becomes the last.
+fn deduplicated(last: &ArcSwapOption<Indexed>, answer: Arc<Indexed>) -> Arc<Indexed> {
+    if let Some(last) = last.load_full()
+        && let (Ok(old), Ok(new)) = (last.answer.batch(), answer.answer.batch())
+        && (last.index, old.is_snapshot, &old.patches) == (answer.index, new.is_snapshot, &new.patches)
+    {
+        return last;
     }
-    edited(reads, &snapshot, |batch| batch.cursor = batch.cursor.moved_to(now))
-}
-
-/// An answer with a changed copy of its batch. The written rows are shared.
-pub(super) fn edited(reads: &Reads, answer: &Indexed, edit: impl FnOnce(&mut Batch)) -> Result<Arc<Indexed>, Refusal> {
-    let mut batch = Box::new(answer.answer.batch()?.clone());
-    edit(&mut batch);
-    Ok(Arc::new(Indexed::new(answer.index, Answer::Changes(batch)).counted(reads.workers.account())))
+    last.store(Some(answer.clone()));
+    answer
 }
 
 #[cfg(test)]

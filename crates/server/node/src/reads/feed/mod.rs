@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_protocol::feed::{Batch, Cursor};
-use quorate_protocol::{Answered, Ask, Consistency, Query, Refusal, Reply, Request, Served};
+use quorate_protocol::{Answer, Answered, Ask, Consistency, Indexed, Query, Refusal, Reply, Request, Served};
 use quorate_state::Index;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
@@ -25,8 +25,6 @@ const LIST_BYTES: usize = 1 << 10;
 /// No rate limit counts the changes that a subscriber doesn't get. So after one of those, it lets changes collect for
 /// this long for each list but the first. That is a thousand times what looking at a list takes.
 const COLLECT_PER_LIST: Duration = Duration::from_micros(500);
-/// What is added if patterns have to be compiled.
-const COLLECT_FOR_PATTERNS: Duration = Duration::from_millis(100);
 
 /// Answers a [`Query::Changes`].
 pub(super) async fn ask(
@@ -40,9 +38,10 @@ pub(super) async fn ask(
     let is_ahead = ask.query.cursor().is_some_and(|cursor| cursor.is_ahead_of(&reads.store.published()));
     let needed = if is_ahead && consistency != Consistency::Consistent { Consistency::Default } else { consistency };
     let freshness = reads.role.ready(needed, leader_wait).await?;
+    let floor = Floor { index: ask.query.cursor().map_or(0, |it| it.index), now: Cursor::of(&reads.store.published()) };
     let asked = reads.asked(&request.caller, ask.query.clone()).await?;
     let Some(wait) = ask.wait.filter(|_| asked.query.cursor().is_some()) else {
-        return Ok(Served::Now(counted(reads, reads.answer(asked, freshness).await?.into_answered()?)));
+        return Ok(Served::Now(finish(reads, floor, reads.answer(asked, freshness).await?.into_answered()?)));
     };
     let deadline = Instant::now() + while_fresh(wait, consistency, freshness).at_most;
     let permit = reads.parked.take_permit_for(request.client, &asked)?;
@@ -65,7 +64,7 @@ pub(super) async fn ask(
         let _held = (permit, charge);
         let ended = subscriber.wait(deadline).await?;
         // Boxed, so that this future takes no memory during the long wait.
-        Box::pin(subscriber.reply(ended, consistency, leader_wait)).await
+        Box::pin(subscriber.reply(ended, floor, consistency, leader_wait)).await
     })))
 }
 
@@ -127,9 +126,7 @@ impl Subscriber {
     }
 
     async fn collect_changes(&self, deadline: Instant) {
-        let query = &self.asked.query;
-        let pause = COLLECT_PER_LIST * (query.lists().len() as u32 - 1)
-            + COLLECT_FOR_PATTERNS * u32::from(query.has_patterns());
+        let pause = COLLECT_PER_LIST * (self.asked.query.lists().len() as u32 - 1);
         if !pause.is_zero() {
             sleep_until(deadline.min(Instant::now() + pause)).await;
         }
@@ -147,6 +144,7 @@ impl Subscriber {
     async fn reply(
         self: Box<Self>,
         ended: Ended,
+        floor: Floor,
         consistency: Consistency,
         wait: LeaderWait,
     ) -> Result<Reply, Refusal> {
@@ -154,17 +152,36 @@ impl Subscriber {
         let reply = reads.answer_after_wait(asked, consistency, 0, ended, wait).await?;
         let mut answered = reply.into_answered()?;
         if !filtered.is_empty() && !answered.content().batch()?.is_snapshot {
-            answered.answer = batches::edited(&reads, &answered.answer, |batch| {
+            answered.answer = edited(&reads, &answered.answer, |batch| {
                 for (position, patch) in batch.patches.iter_mut().enumerate() {
                     patch.is_filtered = patch.is_filtered.or(filtered.get(&position).copied());
                 }
             })?;
         }
-        counted(&reads, answered)
+        finish(&reads, floor, answered)
     }
 }
 
-fn counted(reads: &Reads, answered: Answered) -> Result<Reply, Refusal> {
+/// An answer with a changed copy of its batch. The written rows are shared.
+fn edited(reads: &Reads, answer: &Indexed, edit: impl FnOnce(&mut Batch)) -> Result<Arc<Indexed>, Refusal> {
+    let mut batch = Box::new(answer.answer.batch()?.clone());
+    edit(&mut batch);
+    Ok(Arc::new(Indexed::new(answer.index, Answer::Changes(batch)).counted(reads.workers.account())))
+}
+
+/// Keeps a subscriber's cursor from going back when it gets a snapshot that was made for an earlier one.
+#[derive(Clone, Copy)]
+struct Floor {
+    /// The index that the subscriber has seen.
+    index: Index,
+    /// The state when it came. A snapshot from before that is shared only if its rows are still the same.
+    now: Cursor,
+}
+
+fn finish(reads: &Reads, floor: Floor, mut answered: Answered) -> Result<Reply, Refusal> {
+    if answered.content().batch()?.cursor.index < floor.index.min(floor.now.index) {
+        answered.answer = edited(reads, &answered.answer, |batch| batch.cursor = batch.cursor.moved_to(floor.now))?;
+    }
     match answered.content().batch()?.is_snapshot {
         true => reads.store.metrics.feed_snapshots.increment(),
         false => reads.store.metrics.feed_deltas.increment(),

@@ -84,21 +84,21 @@ impl Evaluator {
         let scope = scope(subscription, site, permissions);
         let cursor = subscription.cursor.filter(|cursor| cursor.is_valid_on(state, scope));
         let changed: Option<Vec<_>> =
-            self.lists.iter().map(|list| list.changed(state, cursor?.index, usize::MAX)).collect();
+            self.lists().iter().map(|list| list.changed(state, cursor?.index, usize::MAX)).collect();
         let batch = |is_snapshot, patches| {
             Ok(Answer::Changes(Box::new(Batch { cursor: Cursor::new(state, scope), is_snapshot, patches })))
         };
         if let Some(changed) = changed {
             let mut room = Room::all();
             let patches =
-                self.lists.iter().zip(&changed).map(|(list, it)| list.patch(it, state, site, permissions, &mut room));
+                self.lists().iter().zip(&changed).map(|(list, it)| list.patch(it, state, site, permissions, &mut room));
             let patches: Vec<Patch> = patches.collect::<Result<_, _>>()?;
             if patches.iter().map(|patch| bytes_of(&patch.removed)).sum::<usize>() <= REMOVED_BYTES_MAX {
                 return batch(false, patches);
             }
         }
         let mut room = Room::all();
-        let lists = self.lists.iter().map(|list| list.evaluate_rows(Rows::All, state, site, permissions, &mut room));
+        let lists = self.lists().iter().map(|list| list.evaluate_rows(Rows::All, state, site, permissions, &mut room));
         batch(true, lists.map(|answer| Ok(Patch::whole(answer?.into()))).collect::<Result<_, TooCostly>>()?)
     }
 
@@ -110,9 +110,9 @@ impl Evaluator {
         permissions: &Permissions,
     ) -> bool {
         let Some(cursor) = subscription.usable_cursor(state, site, permissions) else {
-            return !matches!(&self.lists[..], [only] if !only.is_long(state, site, permissions));
+            return !matches!(self.lists(), [only] if !only.is_long(state, site, permissions));
         };
-        let left = self.lists.iter().try_fold(LONG_CHANGES, |left, list| {
+        let left = self.lists().iter().try_fold(LONG_CHANGES, |left, list| {
             left.checked_sub(1 + list.short_patch_rows(state, cursor.index, permissions)?)
         });
         left.is_none()

@@ -5,12 +5,15 @@ mod cost;
 mod health;
 mod rows;
 
+use std::sync::Arc;
+
 use quorate_filter::{self as schema, Filter, FilterError, Schema};
 use quorate_state::State;
 
 use self::changes::Changed;
 pub use self::cost::is_health_long;
 pub(crate) use self::health::instances_where;
+use super::feed::Cursor;
 use super::room::{Room, TooCostly};
 use super::{Indexed, Query};
 use crate::config::Site;
@@ -23,7 +26,7 @@ pub struct Evaluator {
     pub query: Query,
     filter: Option<Filter>,
     /// Those of a subscription's lists.
-    lists: Vec<Evaluator>,
+    lists: Option<Arc<[Evaluator]>>,
 }
 
 /// Which rows of a list to look at.
@@ -87,13 +90,27 @@ impl Evaluator {
             Some((filter, fields)) => filter.compile(fields)?,
             None => None,
         };
-        let lists = query.lists().iter().cloned().map(Self::new).collect::<Result<_, _>>()?;
+        let lists = match query.lists() {
+            [] => None,
+            lists => Some(lists.iter().cloned().map(Self::new).collect::<Result<_, _>>()?),
+        };
         Ok(Self { query, filter, lists })
+    }
+
+    /// This subscription at a different cursor, without compiling it again. `None` for other queries.
+    pub fn after(&self, cursor: Option<Cursor>) -> Option<Self> {
+        let Query::Changes(subscription) = &self.query else { return None };
+        Some(Self { query: subscription.after(cursor), filter: None, lists: self.lists.clone() })
+    }
+
+    fn lists(&self) -> &[Self] {
+        self.lists.as_deref().unwrap_or_default()
     }
 
     /// How many bytes the compiled filter takes.
     pub fn weight_bytes(&self) -> usize {
-        self.filter.as_ref().map_or(0, Filter::weight_bytes) + self.lists.iter().map(Self::weight_bytes).sum::<usize>()
+        self.filter.as_ref().map_or(0, Filter::weight_bytes)
+            + self.lists().iter().map(Self::weight_bytes).sum::<usize>()
     }
 
     /// The answer on this state, as far as the caller may see it.
