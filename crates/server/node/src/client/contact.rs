@@ -62,11 +62,12 @@ impl Contact {
         (age <= age_max).then_some(Freshness { known_leader: lost_since.is_none(), last_contact_ms })
     }
 
-    /// Records that a view can't be updated, although servers respond.
+    /// Records that a view can't be updated.
     pub(super) fn lag(&self) -> Lag<'_> {
         let mut lags = self.lags.lock().or_abort();
-        let since = Instant::now();
-        lags.push(since);
+        let since = self.lost_since().unwrap_or_else(Instant::now);
+        let position = lags.partition_point(|other| *other <= since);
+        lags.insert(position, since);
         self.lagging_since.store(Some(Arc::new(lags[0])));
         Lag { contact: self, since }
     }
@@ -110,7 +111,10 @@ mod tests {
         assert_eq!(stale(60), Some(Freshness { known_leader: false, last_contact_ms: 55_000 }));
         assert_eq!(stale(40), None);
         assert_eq!(contact.freshness_within(Consistency::Default), None);
+        let lag = contact.lag();
         contact.regain();
+        assert_eq!(stale(60), Some(Freshness { known_leader: true, last_contact_ms: 55_000 }));
+        drop(lag);
         assert_eq!(stale(60), Some(Freshness::LEADER));
     }
 }

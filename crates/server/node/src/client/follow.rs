@@ -122,7 +122,7 @@ impl Client {
             let news = tokio::select! {
                 biased;
                 news = &mut next => news,
-                () = sleep(PARKED_AFTER), if lag.is_some() => {
+                () = self.until_parked(), if lag.is_some() => {
                     lag = None;
                     next.await
                 }
@@ -142,9 +142,10 @@ impl Client {
                 }
                 // The view must not outlive its caller's token.
                 Err(Refusal::Denied(_)) => break,
-                // No server is responding, which the reported age of all views reflects.
+                // The view stays old after the outage, until it has caught up.
                 Err(_) if self.contact().lost_since().is_some() => {
                     was_lost = true;
+                    lag.get_or_insert_with(|| self.contact().lag());
                     self.router.jittered(RETRY)
                 }
                 // Starting over would cost that server more, and readers that accept a stale answer would get none.
@@ -159,6 +160,17 @@ impl Client {
             sleep(pause).await;
         }
         self.views.forget(view_key, &self.store.watches);
+    }
+
+    /// Resolves when a query that has not ended by then must be waiting on a server.
+    async fn until_parked(&self) {
+        loop {
+            self.contact().regained().await;
+            sleep(PARKED_AFTER).await;
+            if self.contact().lost_since().is_none() {
+                return;
+            }
+        }
     }
 
     /// Waits for the next version of a view. That is one request, so a low rate limit delays it but can't prevent it.
