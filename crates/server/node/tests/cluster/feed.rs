@@ -32,7 +32,12 @@ async fn delete(world: &World, prefix: &str) {
 async fn a_long_change_reaches_all_subscribers_and_equal_ones_share_it() {
     // More than may wait for a worker.
     const SUBSCRIBERS: u64 = 1_200;
-    let world = World::start().await;
+    let world = World::start_with(|config, _| {
+        config.parked_max = 10_000;
+        config.watches_max = 10_000;
+    })
+    .await;
+    until("it can write", async || world.write(4, "started", "").await.is_ok()).await;
     let evaluated = || world.metric(world.leader(), "quorate.feed.evaluated");
     for kinds in [1, SUBSCRIBERS] {
         for part in 0..3 {

@@ -9,10 +9,11 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use arc_swap::ArcSwapOption;
+use arc_swap::ArcSwap;
 use quorate_base::panics::OrAbort as _;
+use quorate_protocol::feed::Cursor;
 use quorate_protocol::{Evaluator, Indexed, Query, Refusal};
-use quorate_state::Index;
+use quorate_state::{Index, State};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
@@ -28,6 +29,8 @@ const BATCH_BYTES: usize = 512;
 const SHORT_FACTOR: usize = 8;
 /// How long a batch is given out. Servers must still be able to continue at its cursor after a long wait.
 const SHARED_FOR: Duration = Duration::from_mins(1);
+/// Enough for subscribers that have missed a few different changes.
+const VARIANTS_MAX: usize = 8;
 
 /// The last snapshot and the last delta of each subscription.
 pub(crate) struct Batches {
@@ -52,24 +55,51 @@ struct Entry {
     /// `None` for a snapshot.
     from: Option<Index>,
     to: Index,
-    /// When the first batch up to `to` was asked for.
-    since: Instant,
+    /// When the first batch up to `to` was asked for, and on which state.
+    since: (Instant, Cursor),
     batch: Arc<OnceCell<Arc<Indexed>>>,
-    /// The last batch up to `to`, from any index. Subscribers that resume have different cursors for the same rows.
-    last: Arc<ArcSwapOption<Indexed>>,
+    variants: Arc<Variants>,
     evaluator: Arc<OnceCell<Arc<Evaluator>>>,
 }
 
 impl Entry {
-    fn new(from: Option<Index>, to: Index, evaluator: Arc<OnceCell<Arc<Evaluator>>>) -> Self {
-        Self { from, to, since: Instant::now(), batch: Arc::default(), last: Arc::default(), evaluator }
+    /// Whether its cursors are worth giving out. A server that installs a Raft snapshot forgets its history.
+    fn is_recent(&self, state: &State) -> bool {
+        let (time, position) = self.since;
+        time.elapsed() < SHARED_FOR && position.is_known_to(state)
     }
 
-    /// The memory of what it has taken over from the entry before it. The rows are estimated.
-    fn inherited_bytes(&self) -> usize {
-        self.evaluator.get().map_or(0, |it| it.weight_bytes())
-            + self.last.load().as_ref().map_or(0, |it| it.weight_bytes())
+    fn weight_bytes(&self, asked: &Asked) -> usize {
+        let compiled = self.evaluator.get().map_or(0, |it| it.weight_bytes());
+        let batches: usize = self.variants.0.load().iter().map(|(_, weight)| weight).sum();
+        BATCH_BYTES + asked.weight_bytes() + compiled + batches
     }
+}
+
+/// The latest different batches up to one index, with their weights. Subscribers that resume have different cursors
+/// for the same rows.
+#[derive(Default)]
+struct Variants(ArcSwap<Vec<(Arc<Indexed>, usize)>>);
+
+impl Variants {
+    /// An earlier batch with the same content, so that it is rendered only once, or else this one.
+    fn intern(&self, answer: Arc<Indexed>) -> Arc<Indexed> {
+        let known = self.0.load_full();
+        if let Some((same, _)) = known.iter().find(|(other, _)| have_same_content(other, &answer)) {
+            return same.clone();
+        }
+        let factor = if answer.answer.is_long() { SHORT_FACTOR } else { 1 };
+        // Its rows count, because it keeps them alive after they are deleted.
+        let weight = (factor * answer.weight_bytes()).max(answer.answer.bytes());
+        let all = std::iter::once((answer.clone(), weight)).chain(known.iter().cloned());
+        self.0.store(Arc::new(all.take(VARIANTS_MAX).collect()));
+        answer
+    }
+}
+
+fn have_same_content(one: &Indexed, other: &Indexed) -> bool {
+    let (Ok(first), Ok(second)) = (one.answer.batch(), other.answer.batch()) else { return false };
+    one.index == other.index && first.is_snapshot == second.is_snapshot && first.patches == second.patches
 }
 
 impl Key {
@@ -95,31 +125,42 @@ impl Batches {
     }
 
     /// The place of the batch between two indices of the lists. It replaces that of any other indices.
-    fn entry(&self, asked: &Asked, from: Option<Index>, to: Index) -> Entry {
+    fn entry(&self, asked: &Asked, state: &State, from: Option<Index>, to: Index) -> Entry {
         let key = Key::of(asked);
+        let since = (Instant::now(), Cursor::of(state));
+        let new = |evaluator| Entry { from, to, since, batch: Arc::default(), variants: Arc::default(), evaluator };
         let mut entries = self.entries.lock().or_abort();
         let entry = match entries.get(&key) {
-            Some(known) if known.to != to || known.since.elapsed() >= SHARED_FOR => {
-                Entry::new(from, to, known.evaluator.clone())
-            }
+            Some(known) if known.to != to || !known.is_recent(state) => new(known.evaluator.clone()),
             Some(known) if known.from != from => Entry { from, batch: Arc::default(), ..known.clone() },
             Some(known) => return known.clone(),
-            None => Entry::new(from, to, Arc::default()),
+            None => new(Arc::default()),
         };
-        entries.insert(key, entry.clone(), BATCH_BYTES + asked.weight_bytes() + entry.inherited_bytes());
+        entries.insert(key, entry.clone(), entry.weight_bytes(asked));
         entry
     }
 
-    /// Counts a finished batch, which keeps `row_bytes` of rows alive after they are deleted.
-    fn weigh(&self, evaluated: &Evaluated, entry: &Entry, answer: &Indexed, row_bytes: usize) {
-        let factor = if answer.answer.is_long() { SHORT_FACTOR } else { 1 };
-        let weight = BATCH_BYTES + evaluated.weight_bytes() + factor * answer.weight_bytes().max(row_bytes);
-        let key = Key::of(&evaluated.asked);
+    /// Counts what a subscription's entry holds now.
+    fn weigh(&self, asked: &Asked) {
+        let key = Key::of(asked);
         let mut entries = self.entries.lock().or_abort();
-        if entries.get(&key).is_some_and(|current| Arc::ptr_eq(&current.batch, &entry.batch)) {
-            entries.insert(key, entry.clone(), weight);
+        if let Some(entry) = entries.remove(&key) {
+            let weight = entry.weight_bytes(asked);
+            entries.insert(key, entry, weight);
         }
     }
+}
+
+/// Shares a delta that was edited for one subscriber with those that got the same edit.
+pub(super) async fn intern(reads: &Reads, asked: &Asked, answer: Arc<Indexed>) -> Result<Arc<Indexed>, Refusal> {
+    let batches = &reads.cache.batches;
+    let entry = batches.entries.lock().or_abort().get(&Key::of(asked)).cloned();
+    // An empty batch is sent for its cursor.
+    let Some(entry) = entry.filter(|_| answer.answer.entries() > 0) else { return Ok(answer) };
+    let is_long = answer.answer.is_long();
+    let answer = reads.workers.queue_if_long(is_long, &batches.deltas, move || entry.variants.intern(answer)).await;
+    batches.weigh(asked);
+    answer
 }
 
 /// The batch after a subscriber's cursor, or its snapshot.
@@ -143,15 +184,14 @@ async fn shared(reads: &Arc<Reads>, asked: &Asked, from: Option<Index>) -> Resul
         let evaluated = compiled(reads, asked, &OnceCell::new()).await?;
         return evaluation::batch(reads, &evaluated, queue, |answer| answer).await;
     }
-    let entry = batches.entry(asked, from, to);
+    let entry = batches.entry(asked, &reads.store.published(), from, to);
     let evaluate = || async {
         reads.store.metrics.feed_evaluated.increment();
         let evaluated = compiled(reads, asked, &entry.evaluator).await?;
-        let last = entry.last.clone();
-        let finish = move |answer: Arc<Indexed>| (answer.answer.bytes(), deduplicated(&last, answer));
-        let (row_bytes, answer) = evaluation::batch(reads, &evaluated, queue, finish).await?;
-        batches.weigh(&evaluated, &entry, &answer, row_bytes);
-        Ok::<_, Refusal>(answer)
+        let variants = entry.variants.clone();
+        let answer = evaluation::batch(reads, &evaluated, queue, move |answer| variants.intern(answer)).await;
+        batches.weigh(asked);
+        answer
     };
     entry.batch.get_or_try_init(evaluate).await.cloned()
 }
@@ -167,22 +207,11 @@ async fn compiled(reads: &Reads, asked: &Asked, known: &OnceCell<Arc<Evaluator>>
     Ok(Evaluated { asked: asked.clone(), evaluator: Arc::new(evaluator.ok_or_else(Refusal::wrong_reply)?) })
 }
 
-/// The last batch if it has the same rows, so that they are rendered only once. Otherwise this one becomes the last.
-fn deduplicated(last: &ArcSwapOption<Indexed>, answer: Arc<Indexed>) -> Arc<Indexed> {
-    if let Some(last) = last.load_full()
-        && let (Ok(old), Ok(new)) = (last.answer.batch(), answer.answer.batch())
-        && (last.index, old.is_snapshot, &old.patches) == (answer.index, new.is_snapshot, &new.patches)
-    {
-        return last;
-    }
-    last.store(Some(answer.clone()));
-    answer
-}
-
 #[cfg(test)]
 mod tests {
     use quorate_acl::{Authorizer, DefaultPolicy};
     use quorate_protocol::{Bearer, Caller, Held, Permissions};
+    use quorate_state::{Changes, Command, Operation};
 
     use super::*;
 
@@ -191,12 +220,28 @@ mod tests {
         Asked { permissions: Permissions::all(caller), query }
     }
 
+    /// A state that knows no history before this hour.
+    fn state_at(hour: u64) -> State {
+        let mut state = State::new();
+        let command = Command { now_ms: hour * 3_600_000, operation: Operation::Reap(0) };
+        state.apply(10 * hour, command, &mut Changes::default());
+        state
+    }
+
+    #[test]
+    fn a_snapshot_is_not_given_out_with_a_cursor_that_the_server_would_refuse() {
+        let batches = Batches::new(1 << 20);
+        let batch = |hour| batches.entry(&asked(Caller::anonymous(), "web", ""), &state_at(hour), None, 9).batch;
+        assert!(Arc::ptr_eq(&batch(1), &batch(1)));
+        assert!(!Arc::ptr_eq(&batch(1), &batch(2)));
+    }
+
     #[test]
     fn a_delta_is_shared_across_tokens_and_cursors_but_not_across_lists_indices_or_rules() {
         let is_shared = |other: &Asked, from, to| {
             let batches = Batches::new(1 << 20);
-            let first = batches.entry(&asked(Caller::with_token("a"), "web", "6"), Some(5), 9);
-            Arc::ptr_eq(&first.batch, &batches.entry(other, from, to).batch)
+            let first = batches.entry(&asked(Caller::with_token("a"), "web", "6"), &state_at(1), Some(5), 9);
+            Arc::ptr_eq(&first.batch, &batches.entry(other, &state_at(1), from, to).batch)
         };
         let other = asked(Caller::with_token("b"), "web", "7");
         assert!(is_shared(&other, Some(5), 9));

@@ -149,14 +149,15 @@ impl Subscriber {
         wait: LeaderWait,
     ) -> Result<Reply, Refusal> {
         let Self { reads, asked, filtered, .. } = *self;
-        let reply = reads.answer_after_wait(asked, consistency, 0, ended, wait).await?;
+        let reply = reads.answer_after_wait(asked.clone(), consistency, 0, ended, wait).await?;
         let mut answered = reply.into_answered()?;
         if !filtered.is_empty() && !answered.content().batch()?.is_snapshot {
-            answered.answer = edited(&reads, &answered.answer, |batch| {
+            let answer = edited(&reads, &answered.answer, |batch| {
                 for (position, patch) in batch.patches.iter_mut().enumerate() {
                     patch.is_filtered = patch.is_filtered.or(filtered.get(&position).copied());
                 }
             })?;
+            answered.answer = batches::intern(&reads, &asked, answer).await?;
         }
         finish(&reads, floor, answered)
     }

@@ -62,8 +62,13 @@ impl Cursor {
 
     /// Whether this state comes after the cursor's, and shows the subscriber the same part of the data.
     pub(crate) fn is_valid_on(self, state: &State, scope: u64) -> bool {
+        self.is_known_to(state) && self.provenance.is_none_or(|it| it.scope == scope)
+    }
+
+    /// Whether this state is known to come after the cursor's.
+    pub fn is_known_to(self, state: &State) -> bool {
         (state.restored()..=state.index()).contains(&self.index)
-            && self.provenance.is_none_or(|it| it.scope == scope && state.had_reached(self.index, it.second))
+            && self.provenance.is_none_or(|it| state.had_reached(self.index, it.second))
     }
 }
 
