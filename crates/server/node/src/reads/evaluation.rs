@@ -49,7 +49,9 @@ pub(super) async fn batch<T: Send + 'static>(
     queue: &Permits,
     finish: impl FnOnce(Arc<Indexed>) -> T + Send + 'static,
 ) -> Result<T, Refusal> {
-    let evaluation = Evaluation::new(node, evaluated)?;
+    // The filters may have been compiled for a different cursor.
+    let evaluator = evaluated.evaluator.after(evaluated.asked.query.cursor()).ok_or_else(Refusal::wrong_reply)?;
+    let evaluation = Evaluation { evaluator: Arc::new(evaluator), ..Evaluation::new(node, evaluated)? };
     node.workers.queue_if_long(evaluation.is_long(), queue, move || Ok(finish(evaluation.run()?.1))).await?
 }
 

@@ -147,7 +147,7 @@ impl Reads {
     /// The answer to a query as it is now.
     async fn answer(self: &Arc<Self>, asked: Asked, freshness: Freshness) -> Result<Reply, Refusal> {
         if matches!(asked.query, Query::Changes(_)) {
-            return Ok(shared(Box::pin(feed::batches::next(self, &asked)).await?, freshness));
+            return Ok(shared(Box::pin(feed::batches::current(self, asked)).await?, freshness));
         }
         if !asked.query.is_cached() {
             let (_, answer) = evaluation::answer(self, &evaluation::ready(self, asked).await?).await?;

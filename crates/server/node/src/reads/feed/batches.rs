@@ -59,7 +59,8 @@ struct Entry {
     since: (Instant, Cursor),
     batch: Arc<OnceCell<Arc<Indexed>>>,
     variants: Arc<Variants>,
-    evaluator: Arc<OnceCell<Arc<Evaluator>>>,
+    /// For the next requests of these subscribers.
+    evaluator: Arc<Evaluator>,
 }
 
 impl Entry {
@@ -70,9 +71,8 @@ impl Entry {
     }
 
     fn weight_bytes(&self, asked: &Asked) -> usize {
-        let compiled = self.evaluator.get().map_or(0, |it| it.weight_bytes());
         let batches: usize = self.variants.0.load().iter().map(|(_, weight)| weight).sum();
-        BATCH_BYTES + asked.weight_bytes() + compiled + batches
+        BATCH_BYTES + asked.weight_bytes() + self.evaluator.weight_bytes() + batches
     }
 }
 
@@ -125,16 +125,21 @@ impl Batches {
     }
 
     /// The place of the batch between two indices of the lists. It replaces that of any other indices.
-    fn entry(&self, asked: &Asked, state: &State, from: Option<Index>, to: Index) -> Entry {
+    fn entry(&self, evaluated: &Evaluated, state: &State, from: Option<Index>, to: Index) -> Entry {
+        let asked = &evaluated.asked;
         let key = Key::of(asked);
-        let since = (Instant::now(), Cursor::of(state));
-        let new = |evaluator| Entry { from, to, since, batch: Arc::default(), variants: Arc::default(), evaluator };
         let mut entries = self.entries.lock().or_abort();
-        let entry = match entries.get(&key) {
-            Some(known) if known.to != to || !known.is_recent(state) => new(known.evaluator.clone()),
+        let entry = match entries.get(&key).filter(|known| known.to == to && known.is_recent(state)) {
             Some(known) if known.from != from => Entry { from, batch: Arc::default(), ..known.clone() },
             Some(known) => return known.clone(),
-            None => new(Arc::default()),
+            None => Entry {
+                from,
+                to,
+                since: (Instant::now(), Cursor::of(state)),
+                batch: Arc::default(),
+                variants: Arc::default(),
+                evaluator: evaluated.evaluator.clone(),
+            },
         };
         entries.insert(key, entry.clone(), entry.weight_bytes(asked));
         entry
@@ -163,48 +168,59 @@ pub(super) async fn intern(reads: &Reads, asked: &Asked, answer: Arc<Indexed>) -
     answer
 }
 
+/// Compiles a subscription's filters, unless that was done for its last batch.
+pub(super) async fn compile(reads: &Reads, asked: Asked) -> Result<Evaluated, Refusal> {
+    let batches = &reads.cache.batches;
+    if !asked.query.has_patterns() {
+        return Evaluated::new(asked);
+    }
+    let known = batches.entries.lock().or_abort().get(&Key::of(&asked)).map(|entry| entry.evaluator.clone());
+    match known {
+        Some(evaluator) => Ok(Evaluated { asked, evaluator }),
+        None => reads.workers.queue_if_long(true, &batches.patterns, move || Evaluated::new(asked)).await?,
+    }
+}
+
 /// The batch after a subscriber's cursor, or its snapshot.
-pub(crate) async fn next(reads: &Arc<Reads>, asked: &Asked) -> Result<Arc<Indexed>, Refusal> {
-    shared(reads, asked, asked.query.cursor().map(|cursor| cursor.index)).await
+pub(crate) async fn current(reads: &Arc<Reads>, asked: Asked) -> Result<Arc<Indexed>, Refusal> {
+    next(reads, &compile(reads, asked).await?, None).await
 }
 
-/// The batch for a subscriber whose lists had this index at its cursor. All whom a change wakes agree on it.
-pub(super) async fn next_from(reads: &Arc<Reads>, asked: &Asked, lists_index: Index) -> Result<Arc<Indexed>, Refusal> {
-    let answer = shared(reads, asked, Some(lists_index)).await?;
-    // One subscriber's old cursor must not make the others start over.
-    if answer.answer.batch()?.is_snapshot { next(reads, asked).await } else { Ok(answer) }
+/// The next batch of a subscriber. `lists_index` is the index that its lists had at its cursor, if that is known. All
+/// whom a change wakes agree on it.
+pub(super) async fn next(
+    reads: &Arc<Reads>,
+    evaluated: &Evaluated,
+    lists_index: Option<Index>,
+) -> Result<Arc<Indexed>, Refusal> {
+    if lists_index.is_some() {
+        let answer = shared(reads, evaluated, lists_index).await?;
+        // One subscriber's old cursor must not make the others start over.
+        if !answer.answer.batch()?.is_snapshot {
+            return Ok(answer);
+        }
+    }
+    shared(reads, evaluated, evaluated.asked.query.cursor().map(|cursor| cursor.index)).await
 }
 
-async fn shared(reads: &Arc<Reads>, asked: &Asked, from: Option<Index>) -> Result<Arc<Indexed>, Refusal> {
+async fn shared(reads: &Arc<Reads>, evaluated: &Evaluated, from: Option<Index>) -> Result<Arc<Indexed>, Refusal> {
+    let asked = &evaluated.asked;
     let batches = &reads.cache.batches;
     let queue = if from.is_none() { &batches.snapshots } else { &batches.deltas };
     let to = asked.query.index(&reads.store.published());
     if from >= Some(to) {
         // Nothing has changed, so all that matters is a new cursor.
-        let evaluated = compiled(reads, asked, &OnceCell::new()).await?;
-        return evaluation::batch(reads, &evaluated, queue, |answer| answer).await;
+        return evaluation::batch(reads, evaluated, queue, |answer| answer).await;
     }
-    let entry = batches.entry(asked, &reads.store.published(), from, to);
+    let entry = batches.entry(evaluated, &reads.store.published(), from, to);
     let evaluate = || async {
         reads.store.metrics.feed_evaluated.increment();
-        let evaluated = compiled(reads, asked, &entry.evaluator).await?;
         let variants = entry.variants.clone();
-        let answer = evaluation::batch(reads, &evaluated, queue, move |answer| variants.intern(answer)).await;
+        let answer = evaluation::batch(reads, evaluated, queue, move |answer| variants.intern(answer)).await;
         batches.weigh(asked);
         answer
     };
     entry.batch.get_or_try_init(evaluate).await.cloned()
-}
-
-/// Compiles a subscription's filters, unless that was done for an earlier batch.
-async fn compiled(reads: &Reads, asked: &Asked, known: &OnceCell<Arc<Evaluator>>) -> Result<Evaluated, Refusal> {
-    let compile = || async {
-        let own = asked.clone();
-        let compile = move || Evaluated::new(own).map(|evaluated| evaluated.evaluator);
-        reads.workers.queue_if_long(asked.query.has_patterns(), &reads.cache.batches.patterns, compile).await?
-    };
-    let evaluator = known.get_or_try_init(compile).await?.after(asked.query.cursor());
-    Ok(Evaluated { asked: asked.clone(), evaluator: Arc::new(evaluator.ok_or_else(Refusal::wrong_reply)?) })
 }
 
 #[cfg(test)]
@@ -215,9 +231,9 @@ mod tests {
 
     use super::*;
 
-    fn asked(caller: Caller, prefix: &str, cursor: &str) -> Asked {
+    fn asked(caller: Caller, prefix: &str, cursor: &str) -> Evaluated {
         let query = Query::Keys(prefix.into()).changes_after(cursor.parse().ok()).unwrap();
-        Asked { permissions: Permissions::all(caller), query }
+        Evaluated::new(Asked { permissions: Permissions::all(caller), query }).unwrap()
     }
 
     /// A state that knows no history before this hour.
@@ -238,7 +254,7 @@ mod tests {
 
     #[test]
     fn a_delta_is_shared_across_tokens_and_cursors_but_not_across_lists_indices_or_rules() {
-        let is_shared = |other: &Asked, from, to| {
+        let is_shared = |other: &Evaluated, from, to| {
             let batches = Batches::new(1 << 20);
             let first = batches.entry(&asked(Caller::with_token("a"), "web", "6"), &state_at(1), Some(5), 9);
             Arc::ptr_eq(&first.batch, &batches.entry(other, &state_at(1), from, to).batch)
@@ -253,6 +269,6 @@ mod tests {
         let authorizer = Arc::new(Authorizer::new(std::iter::empty(), DefaultPolicy::Deny));
         let held = Held { bearer: Bearer::Unknown, expires_ms: None, digest: [1; 32], authorizer };
         let permissions = Permissions::new(Caller::with_token("a"), Arc::new(held));
-        assert!(!is_shared(&Asked { permissions, ..other }, Some(5), 9));
+        assert!(!is_shared(&Evaluated::new(Asked { permissions, ..other.asked }).unwrap(), Some(5), 9));
     }
 }

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::Reads;
-use super::asked::Asked;
+use super::asked::Evaluated;
 use super::blocking::{Ended, while_fresh};
 use crate::routing::LeaderWait;
 use crate::store::watch::{Watch, Woken};
@@ -45,18 +45,15 @@ pub(super) async fn ask(
     };
     let deadline = Instant::now() + while_fresh(wait, consistency, freshness).at_most;
     let permit = reads.parked.take_permit_for(request.client, &asked)?;
-    let bytes = asked.weight_bytes() + LIST_BYTES * (asked.query.lists().len() - 1);
-    let charge = reads.parked.charge_bytes(request.client, &asked, bytes)?;
-    if asked.query.cursor().is_some_and(Cursor::is_bare) {
-        // No earlier batch has shown that the filters are valid.
-        batches::next(reads, &asked).await?;
-    }
+    let evaluated = batches::compile(reads, asked).await?;
+    let bytes = evaluated.weight_bytes() + LIST_BYTES * (ask.query.lists().len() - 1);
+    let charge = reads.parked.charge_bytes(request.client, &evaluated.asked, bytes)?;
     let mut subscriber = Box::new(Subscriber {
         reads: reads.clone(),
         // The watch comes first. Any later change is then either seen by an evaluation or wakes the watch.
-        watch: reads.store.watch(&asked.topics(&reads.store.published()))?,
+        watch: reads.store.watch(&evaluated.asked.topics(&reads.store.published()))?,
         nudges: reads.parked.nudges(),
-        asked,
+        evaluated,
         lists_index: None,
         filtered: BTreeMap::new(),
     });
@@ -71,7 +68,7 @@ pub(super) async fn ask(
 struct Subscriber {
     reads: Arc<Reads>,
     /// Its cursor moves past the changes that the subscriber doesn't get, so each is looked at once.
-    asked: Asked,
+    evaluated: Evaluated,
     /// The index that the lists had at the cursor. `None` if they had already changed when the subscriber came.
     lists_index: Option<Index>,
     watch: Watch,
@@ -102,19 +99,16 @@ impl Subscriber {
 
     /// `None` if the wait goes on.
     async fn evaluate(&mut self, deadline: Instant) -> Result<Option<Ended>, Refusal> {
-        if !self.reads.acl.has_same_permissions(&self.asked.permissions).await {
+        if !self.reads.acl.has_same_permissions(&self.evaluated.asked.permissions).await {
             return Ok(Some(Ended::Nothing));
         }
-        let query = &self.asked.query;
+        let query = &self.evaluated.asked.query;
         let index = query.index(&self.reads.store.published());
         if query.cursor().is_some_and(|cursor| index <= cursor.index) {
             self.lists_index = Some(index);
             return Ok(None);
         }
-        let answer = match self.lists_index {
-            Some(lists_index) => batches::next_from(&self.reads, &self.asked, lists_index).await?,
-            None => batches::next(&self.reads, &self.asked).await?,
-        };
+        let answer = batches::next(&self.reads, &self.evaluated, self.lists_index).await?;
         let batch = answer.answer.batch()?;
         if !batch.is_empty() {
             return Ok(Some(Ended::News(answer)));
@@ -126,14 +120,14 @@ impl Subscriber {
     }
 
     async fn collect_changes(&self, deadline: Instant) {
-        let pause = COLLECT_PER_LIST * (self.asked.query.lists().len() as u32 - 1);
+        let pause = COLLECT_PER_LIST * (self.evaluated.asked.query.lists().len() as u32 - 1);
         if !pause.is_zero() {
             sleep_until(deadline.min(Instant::now() + pause)).await;
         }
     }
 
     fn skip(&mut self, batch: &Batch, lists_index: Index) {
-        if let Query::Changes(subscription) = &mut self.asked.query {
+        if let Query::Changes(subscription) = &mut self.evaluated.asked.query {
             subscription.cursor = Some(batch.cursor);
         }
         self.lists_index = Some(lists_index);
@@ -148,7 +142,7 @@ impl Subscriber {
         consistency: Consistency,
         wait: LeaderWait,
     ) -> Result<Reply, Refusal> {
-        let Self { reads, asked, filtered, .. } = *self;
+        let Self { reads, evaluated: Evaluated { asked, .. }, filtered, .. } = *self;
         let reply = reads.answer_after_wait(asked.clone(), consistency, 0, ended, wait).await?;
         let mut answered = reply.into_answered()?;
         if !filtered.is_empty() && !answered.content().batch()?.is_snapshot {

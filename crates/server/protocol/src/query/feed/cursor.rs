@@ -45,11 +45,6 @@ impl Cursor {
         Self { provenance, ..later }
     }
 
-    /// Whether it is only an index, and so doesn't come from a batch.
-    pub fn is_bare(self) -> bool {
-        self.provenance.is_none()
-    }
-
     /// Whether the subscriber may have seen more than this state has.
     pub fn is_ahead_of(self, state: &State) -> bool {
         self.index > state.index() || self.provenance.is_some_and(|it| it.second > state.clock_seconds())
