@@ -169,7 +169,7 @@ impl SharedQueries {
             None => self.latest(now.clone(), came).await?,
         };
         if answered.answer.index >= wait.seen {
-            return Ok(Answered { has_new_permissions, is_shared: answered.is_shared || is_subscription, ..answered });
+            return Ok(Answered { has_new_permissions, is_shared: true, ..answered });
         }
         // That server lags behind the previous one, or the cluster is new. Only the leader can say which.
         now.2.consistency = Consistency::Default;
