@@ -107,6 +107,24 @@ async fn a_stream_has_a_snapshot_then_changes_and_ends_with_the_server() {
 }
 
 #[tokio::test]
+async fn an_open_stream_outlasts_a_limit() {
+    const KEEP_ALIVE: &str = ": keep-alive\n";
+    let running = start(Settings { parked_queries_max: 1, ..settings() }).await;
+    let mut first = Stream::open(&running, "prefix=a/", "").await;
+    first.event("snapshot").await;
+    let mut second = Stream::open(&running, "prefix=b/", "").await;
+    second.event("snapshot").await;
+    let mut block = second.block().await;
+    assert!(block.starts_with(KEEP_ALIVE), "{block}");
+    ask(&running, "PUT /v1/kv/b/1", "x").await;
+    drop(first);
+    while block.starts_with(KEEP_ALIVE) {
+        block = second.block().await;
+    }
+    assert_eq!(Event::parse(&block).data["Prefixes"][0]["Written"][0]["Key"], "b/1", "{block}");
+}
+
+#[tokio::test]
 async fn a_stream_resumes_or_says_that_it_starts_again() {
     let running = start(settings()).await;
     ask(&running, "PUT /v1/kv/a/old", "x").await;

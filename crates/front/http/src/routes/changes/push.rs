@@ -20,8 +20,14 @@ use super::subscriber::{Delivery, Subscriber};
 use crate::reply::Refused;
 use crate::shared::stopping;
 
-/// How much the connection gets at a time. Pieces are copies, so that a stalled connection can't keep a snapshot alive.
+/// How much the connection gets at a time.
 const PIECE_BYTES: usize = 16 << 10;
+/// The pieces of a larger event are copies, so that a stalled connection can't keep all of it alive.
+const SLICED_BYTES_MAX: usize = 1 << 20;
+/// The first pause after a limit was reached.
+const PAUSE_MIN: Duration = Duration::from_millis(500);
+/// The longest such pause.
+const PAUSE_MAX: Duration = Duration::from_secs(4);
 /// The node may end any wait early with nothing. This keeps the task from spinning if it does that again and again.
 const EMPTY_BATCH_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -38,7 +44,7 @@ pub(super) fn start(subscriber: Arc<Subscriber>, first: Delivery, held: Charge) 
             Err(panicked) => Refused::internal(panicked.to_string()),
         };
         // The stream ends whether or not the client reads this.
-        let _ = push.send(&events::end(refused)).await;
+        let _ = push.send(&events::end(refused).into()).await;
     });
     receiver
 }
@@ -57,27 +63,46 @@ struct Push {
 }
 
 impl Push {
-    async fn run(&self, mut delivery: Delivery) -> Ended {
+    async fn run(&self, first: Delivery) -> Ended {
+        let mut sent = self.deliver(first).await;
         loop {
-            delivery = match self.step(delivery).await {
-                Ok(next) => next,
+            sent = match sent {
+                Ok(cursor) => self.advance(cursor).await,
                 Err(ended) => return ended,
             };
         }
     }
 
-    /// Sends a batch, and waits for the next.
-    async fn step(&self, delivery: Delivery) -> Result<Delivery, Ended> {
-        let counted = self.subscriber.server.large.send(self.subscriber.peer, delivery.events);
-        let counted = counted.map_err(|error| Ended::Refused(error.into()))?;
-        self.send(&counted).await?;
-        drop(counted);
+    /// Sends the batch after a cursor. If a limit is reached, the stream falls behind for a while before it ends.
+    async fn advance(&self, cursor: Cursor) -> Result<Cursor, Ended> {
+        let server = &self.subscriber.server;
+        let mut paused = Duration::ZERO;
+        loop {
+            match self.step(cursor).await {
+                Err(Ended::Refused(Refused { status: StatusCode::TOO_MANY_REQUESTS, .. }))
+                    if paused < server.settings.stall_timeout => {}
+                sent => return sent,
+            }
+            let pause = server.node.host().random.jittered(paused.clamp(PAUSE_MIN, PAUSE_MAX));
+            self.send(&Bytes::from_static(events::KEEP_ALIVE)).await?;
+            sleep(pause).await;
+            paused += pause;
+        }
+    }
+
+    async fn step(&self, cursor: Cursor) -> Result<Cursor, Ended> {
         let asked_at = Instant::now();
-        let next = self.wait(delivery.cursor).await?;
+        let next = self.wait(cursor).await?;
         if next.is_empty {
             sleep_until(asked_at + EMPTY_BATCH_INTERVAL).await;
         }
-        Ok(next)
+        self.deliver(next).await
+    }
+
+    async fn deliver(&self, delivery: Delivery) -> Result<Cursor, Ended> {
+        let counted = self.subscriber.server.large.send(self.subscriber.peer, delivery.events);
+        self.send(&counted.map_err(|error| Ended::Refused(error.into()))?).await?;
+        Ok(delivery.cursor)
     }
 
     /// Waits for the batch after a cursor, and keeps the connection alive meanwhile.
@@ -102,10 +127,12 @@ impl Push {
         }
     }
 
-    async fn send(&self, text: &[u8]) -> Result<(), Ended> {
+    async fn send(&self, text: &Bytes) -> Result<(), Ended> {
         let stall_timeout = self.subscriber.server.settings.stall_timeout;
         for piece in text.chunks(PIECE_BYTES) {
-            let sent = timeout(stall_timeout, self.sender.send(Bytes::copy_from_slice(piece))).await;
+            let piece =
+                if text.len() > SLICED_BYTES_MAX { Bytes::copy_from_slice(piece) } else { text.slice_ref(piece) };
+            let sent = timeout(stall_timeout, self.sender.send(piece)).await;
             if !matches!(sent, Ok(Ok(()))) {
                 return Err(Ended::ClientGone);
             }
