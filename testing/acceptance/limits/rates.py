@@ -119,6 +119,9 @@ def a_flood_leaves_room_in_the_rate_of_a_client_agent(stage):
     server, client = stage.start(ACL), stage.start(ACL + "limits { rpc_rate = 2 rpc_max_burst = 20 }", "client")
     server.wait_for(f"/v1/health/node/{client.node}?token={ROOT}", bool)
     others_are_served(server, client)
+    answers = (client.ask("GET", f"/v1/kv/absent?token={ROOT}") for _ in range(1000))
+    refused = next(answer for answer in answers if answer.status != 404)
+    same((refused.status, refused.body), (429, b"RPC rate limit exceeded"))
 
 
 @staged

@@ -232,7 +232,9 @@ impl From<Refusal> for Refused {
             Refusal::NoRoom(error) => error.into(),
             Refusal::Busy(error) => Self::overloaded(error.to_string()),
             Refusal::LinkBusy(text) => Self::overloaded(text),
-            Refusal::RateLimited(limited @ RateLimited::RetryElsewhere) => Self::overloaded(limited.to_string()),
+            Refusal::RateLimited(limited @ (RateLimited::RetryElsewhere | RateLimited::AtAgent)) => {
+                Self::overloaded(limited.to_string())
+            }
             Refusal::RateLimited(limited @ RateLimited::RetryLater) => {
                 Self { status: StatusCode::SERVICE_UNAVAILABLE, text: limited.to_string().into() }
             }

@@ -84,7 +84,7 @@ pub enum Refusal {
     /// A server has the answer, but it doesn't fit into a message.
     #[error("{0}")]
     Unsendable(String),
-    /// The request is over a server's rate limit. Nothing was changed.
+    /// The request is over a rate limit. Nothing was changed.
     #[error(transparent)]
     RateLimited(RateLimited),
     /// Anything else, as a message for the client. No code may depend on its text.
@@ -115,6 +115,9 @@ pub enum RateLimited {
     /// It is a write, and the leader has refused it.
     #[error("rate limit exceeded for operation that can only be performed by the leader, try again later")]
     RetryLater,
+    /// It is over this client agent's `rpc_rate`, and was not sent.
+    #[error("RPC rate limit exceeded")]
+    AtAgent,
 }
 
 impl Denial {

@@ -149,8 +149,7 @@ impl Client {
                     self.router.jittered(RETRY)
                 }
                 // Starting over would cost that server more, and readers that accept a stale answer would get none.
-                // `Other` includes this agent's `rpc_rate`.
-                Err(Refusal::Busy(_) | Refusal::RateLimited(_) | Refusal::Other(_)) => {
+                Err(Refusal::Busy(_) | Refusal::RateLimited(_)) => {
                     lag.get_or_insert_with(|| self.contact().lag());
                     self.router.jittered(RETRY)
                 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_base::metrics::{Counter, Registry};
 use quorate_consensus::{BoxFuture, NodeId};
-use quorate_protocol::{Body, Consistency, ReadError, Refusal, Reply, Request, StatusFreshness};
+use quorate_protocol::{Body, Consistency, RateLimited, ReadError, Refusal, Reply, Request, StatusFreshness};
 use quorate_state::{FORMAT_FIRST, Format};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
@@ -87,8 +87,7 @@ impl Route for ToServers {
             return Ok(());
         }
         self.throttled.increment();
-        // The words are Consul's.
-        Err(Refusal::Other("RPC rate limit exceeded".to_owned()))
+        Err(Refusal::RateLimited(RateLimited::AtAgent))
     }
 
     fn marks(&self) -> Option<&Marks> {
