@@ -22,6 +22,8 @@ use crate::store::watch::{Watch, Woken};
 
 /// The memory of each list but the first: its watch, its copies and its place in a batch.
 const LIST_BYTES: usize = 1 << 10;
+/// The most memory that a filter takes: its compiled patterns, their caches and its terms.
+const FILTER_BYTES_MAX: usize = 3 * quorate_filter::COMPILED_BYTES_MAX;
 /// No rate limit counts the changes that a subscriber doesn't get. So after one of those, it lets changes collect for
 /// this long for each list but the first. That is a thousand times what looking at a list takes.
 const COLLECT_PER_LIST: Duration = Duration::from_micros(500);
@@ -44,6 +46,11 @@ pub(super) async fn ask(
         return Ok(Served::Now(finish(reads, floor, reads.answer(asked, freshness).await?.into_answered()?)));
     };
     let deadline = Instant::now() + while_fresh(wait, consistency, freshness).at_most;
+    if asked.query.has_patterns() {
+        // A stream that is refused asks again and again, so that must be decided before its patterns are compiled.
+        let filters = asked.query.lists().iter().filter(|list| list.has_patterns()).count();
+        drop(reads.parked.charge_bytes(request.client, &asked, filters * FILTER_BYTES_MAX)?);
+    }
     let permit = reads.parked.take_permit_for(request.client, &asked)?;
     let evaluated = batches::compile(reads, asked).await?;
     let bytes = evaluated.weight_bytes() + LIST_BYTES * (ask.query.lists().len() - 1);
