@@ -33,9 +33,15 @@ impl Rendered {
         Self { encoded, compressed: OnceLock::new(), warnings: Vec::new() }
     }
 
-    /// The body, uncompressed.
-    pub(crate) fn body(&self) -> Bytes {
-        self.encoded.body.clone()
+    /// The body, uncompressed. Others can share it for as long as it is being sent.
+    pub(crate) fn body(self: &Arc<Self>) -> Bytes {
+        struct Body(Arc<Rendered>);
+        impl AsRef<[u8]> for Body {
+            fn as_ref(&self) -> &[u8] {
+                &self.0.encoded.body
+            }
+        }
+        Bytes::from_owner(Body(self.clone()))
     }
 
     /// Whether it still has to be compressed, and that takes long.
@@ -97,6 +103,8 @@ type Key = (usize, Form, bool);
 
 struct Entry {
     slot: Slot,
+    /// What was rendered, if it is too large to keep in the slot.
+    in_use: Weak<Rendered>,
     answer: Weak<Indexed>,
 }
 
@@ -126,10 +134,11 @@ impl RenderedAnswers {
         let key = key(answer, form, pretty);
         let mut answers = self.lock();
         if let Some(entry) = answers.get(&key) {
-            return entry.slot.clone();
+            return entry.in_use.upgrade().map_or_else(|| entry.slot.clone(), |rendered| Arc::new(rendered.into()));
         }
         let slot = Slot::default();
-        answers.insert(key, Entry { slot: slot.clone(), answer: Arc::downgrade(answer) }, ENTRY_BYTES);
+        let entry = Entry { slot: slot.clone(), in_use: Weak::new(), answer: Arc::downgrade(answer) };
+        answers.insert(key, entry, ENTRY_BYTES);
         slot
     }
 
@@ -141,11 +150,17 @@ impl RenderedAnswers {
     }
 
     /// Counts an answer for its real size, now that it is encoded.
-    pub(crate) fn encoded(&self, answer: &Arc<Indexed>, form: Form, pretty: bool, rendered: &Rendered) {
+    pub(crate) fn encoded(&self, answer: &Arc<Indexed>, form: Form, pretty: bool, rendered: &Arc<Rendered>) {
         let key = key(answer, form, pretty);
         let mut answers = self.lock();
         if let Some(entry) = answers.remove(&key) {
-            answers.insert(key, entry, ENTRY_BYTES + rendered.weight());
+            let weight = ENTRY_BYTES + rendered.weight();
+            if answers.takes(weight) {
+                answers.insert(key, entry, weight);
+            } else {
+                let entry = Entry { slot: Slot::default(), in_use: Arc::downgrade(rendered), ..entry };
+                answers.insert(key, entry, ENTRY_BYTES);
+            }
         }
         self.bytes.set(answers.bytes() as f64);
     }
@@ -161,12 +176,13 @@ mod tests {
         Arc::new(Indexed::new(1, Answer::Names(Vec::new())))
     }
 
-    fn render(table: &RenderedAnswers, answer: &Arc<Indexed>, length: usize) {
+    fn render(table: &RenderedAnswers, answer: &Arc<Indexed>, length: usize) -> Bytes {
         let rendered = Arc::new(Rendered::new(Encoded::json(vec![b'x'; length])));
         let slot = table.slot(answer, Form::Names, false);
         if slot.set(rendered.clone()).is_ok() {
             table.encoded(answer, Form::Names, false, &rendered);
         }
+        rendered.body()
     }
 
     #[test]
@@ -179,6 +195,16 @@ mod tests {
         assert!(!table.slot(&one, Form::Names, true).initialized());
         assert!(!table.slot(&one, Form::Keys, false).initialized());
         assert!(!table.slot(&equal, Form::Names, false).initialized());
+    }
+
+    #[test]
+    fn what_is_too_large_to_keep_is_shared_while_it_is_sent() {
+        let table = RenderedAnswers::new(100_000, &Registry::default());
+        let large = answer();
+        let sent = render(&table, &large, 200_000);
+        assert!(table.slot(&large, Form::Names, false).initialized());
+        drop(sent);
+        assert!(!table.slot(&large, Form::Names, false).initialized());
     }
 
     #[test]
