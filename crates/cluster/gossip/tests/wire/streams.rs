@@ -63,6 +63,17 @@ async fn what_has_arrived_is_paid_for() {
 }
 
 #[test]
+fn only_a_long_frame_is_compressed() {
+    let (keyring, options) = (Keyring::default(), Options { compress: true, ..Options::default() });
+    for (length, is_compressed) in [(200_000, false), (300_000, true)] {
+        let frame = Frame::User(b"0123456789".repeat(length / 10).into());
+        let bytes = seal(&frame, Turn::Request, NONCE, &keyring, &options).unwrap();
+        assert_eq!(bytes.len() < length, is_compressed);
+        assert_eq!(received(&bytes[..], Turn::Request, &keyring, &options).unwrap(), frame);
+    }
+}
+
+#[test]
 fn announced_lengths_do_not_take_memory() {
     let (keyring, options) = (Keyring::default(), Options::default());
     let ends = |bytes: &[u8]| {
