@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_protocol::feed::{Batch, Cursor, Subscription};
-use quorate_protocol::{Ask, Consistency, HealthQuery, Query, Tags, Wait};
+use quorate_protocol::{Answered, Ask, Consistency, HealthQuery, Query, Tags, Wait};
 use quorate_state::{KeyOperation, KeyValue, KeyVerb, Node, Operation, Registration, Service, TxnOperation};
 use tokio::time::sleep;
 
@@ -104,4 +104,42 @@ async fn writes_elsewhere_do_not_keep_subscribers_from_sharing_an_answer() {
 
     world.write(leader, "app/a", "2").await.unwrap();
     assert!(Arc::ptr_eq(&after(Some(first)).await, &after(Some(second)).await));
+}
+
+/// Waits at the client agent for a change under `app/`.
+async fn poll(world: &World, cursor: Cursor, seconds: u64) -> Answered {
+    let query = Query::Keys("app/".into()).changes_after(Some(cursor)).unwrap();
+    let ask = Ask { wait: Some(Wait::for_batch(Duration::from_secs(seconds))), ..now(query, Consistency::STALE) };
+    world.ask(4, ask).await.unwrap()
+}
+
+/// The cursor for `app/` after a write to a key.
+async fn cursor_after(world: &World, key: &str) -> Cursor {
+    until("it can write", async || world.write(4, key, "").await.is_ok()).await;
+    let query = Query::Keys("app/".into()).changes_after(None).unwrap();
+    let snapshot = world.ask(world.leader(), now(query, Consistency::Default)).await.unwrap();
+    batch(world, vec![Query::Keys("app/".into())], Some(snapshot.content().batch().unwrap().cursor)).await.cursor
+}
+
+#[tokio::test(start_paused = true)]
+async fn subscribers_with_the_same_rows_share_one_wait_at_a_client_agent() {
+    let world = World::start().await;
+    let behind = cursor_after(&world, "app/a").await;
+    let mut cursors = vec![cursor_after(&world, "app/b").await];
+    for number in 0..5 {
+        cursors.push(cursor_after(&world, &format!("other/{number}")).await);
+    }
+    let rows = |answered: &Answered| answered.content().batch().unwrap().patches[0].entries();
+    let polls = join_all(cursors.iter().zip(60..).map(|(cursor, seconds)| poll(&world, *cursor, seconds)));
+    let others = async {
+        assert_eq!(rows(&poll(&world, behind, 60).await), 1);
+        let started = tokio::time::Instant::now();
+        assert_eq!((rows(&poll(&world, cursors[2], 5).await), started.elapsed().as_secs()), (0, 5));
+        assert_eq!((1..=3).map(|server| world.waits_at(server)).sum::<u64>(), 1);
+        world.write(4, "app/c", "").await.unwrap();
+    };
+    // The first wait ends early, which must end no other.
+    let (short, answers, ()) = tokio::join!(biased; poll(&world, cursors[1], 1), polls, others);
+    assert_eq!((rows(&short), rows(&answers[0])), (0, 1));
+    assert!(answers.iter().all(|it| it.is_shared && Arc::ptr_eq(&it.answer, &answers[0].answer)));
 }

@@ -4,6 +4,8 @@
 //! sent: for later callers, it might miss a write that was acknowledged before they arrived. They share one more query
 //! as soon as a change is reported.
 
+mod subscribers;
+
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -16,6 +18,7 @@ use quorate_protocol::{Answered, Ask, Caller, Consistency, Query, Refusal, Reque
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
+use self::subscribers::Groups;
 use super::Router;
 use super::deltas::Deltas;
 use crate::local::workers::Workers;
@@ -42,6 +45,7 @@ pub(crate) struct SharedQueries {
     /// Signals that all waits must end.
     ends: watch::Sender<()>,
     deltas: Arc<Deltas>,
+    groups: Groups,
 }
 
 /// A query in flight to a server.
@@ -79,6 +83,7 @@ impl SharedQueries {
             last: AtomicU64::new(0),
             ends: watch::Sender::new(()),
             deltas: Arc::new(Deltas::new(router, workers, send)),
+            groups: Groups::default(),
         }
     }
 
@@ -141,6 +146,16 @@ impl SharedQueries {
         ask: Ask,
         wait: Wait,
     ) -> Result<Answered, Refusal> {
+        let key = (datacenter, caller, ask);
+        match key.2.query.cursor() {
+            // Boxed, so that other waits don't pay for the size of this future.
+            Some(cursor) => Box::pin(subscribers::wait(self, key, cursor, wait.at_most)).await,
+            None => self.wait_for(key, wait).await,
+        }
+    }
+
+    /// Shares a wait with all who have the same key.
+    async fn wait_for(&self, (datacenter, caller, ask): Key, wait: Wait) -> Result<Answered, Refusal> {
         let came = self.next();
         // The server ends a subscriber's wait, because only its reply says how far the cursor has moved.
         let is_subscription = matches!(ask.query, Query::Changes(_));
