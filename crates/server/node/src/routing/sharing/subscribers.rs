@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
-use quorate_protocol::feed::Cursor;
+use quorate_protocol::feed::{Batch, Cursor};
 use quorate_protocol::{Answered, Query, Refusal, Wait};
 use tokio::time::{Instant, timeout_at};
 
@@ -52,6 +52,13 @@ impl Group {
         answered
     }
 
+    /// Whether its batch is also the next one for a member with this cursor.
+    fn suits(&self, batch: &Batch, cursor: Cursor) -> bool {
+        // Unless the permissions have changed, a snapshot may be due to the group's cursor alone.
+        let is_needless = batch.is_snapshot && batch.cursor.has_scope_of(self.cursor);
+        cursor == self.cursor || !is_needless && batch.cursor.index >= cursor.index
+    }
+
     fn close(&self) {
         let mut groups = self.groups.0.lock().or_abort();
         if groups.get(&self.key).is_some_and(|listed| std::ptr::eq(listed.as_ptr(), self)) {
@@ -71,41 +78,44 @@ fn at(mut key: Key, cursor: Option<Cursor>) -> Key {
 pub(super) async fn wait(
     queries: &SharedQueries,
     key: Key,
-    cursor: Cursor,
-    mut at_most: Duration,
+    mut cursor: Cursor,
+    at_most: Duration,
 ) -> Result<Answered, Refusal> {
     let key = at(key, None);
     let deadline = Instant::now() + at_most;
     let ends = queries.ends.subscribe();
-    let current = || Box::pin(queries.latest(at(key.clone(), Some(cursor)), queries.next()));
-    while let Some(group) = queries.groups.find(&key) {
-        if (group.cursor, group.at_most) == (cursor, at_most) {
-            return group.wait(queries).await;
-        }
-        if group.cursor != cursor {
-            let answered = current().await?;
+    let is_over = || Instant::now() >= deadline || ends.has_changed().unwrap_or(true);
+    let current = |cursor| Box::pin(queries.latest(at(key.clone(), Some(cursor)), queries.next()));
+    let mut is_first_wait = true;
+    loop {
+        let mut found = queries.groups.find(&key);
+        if let Some(other) = found.as_ref().map(|group| group.cursor).filter(|other| *other != cursor) {
+            let answered = current(cursor).await?;
             let batch = answered.content().batch()?;
-            if !batch.is_empty() || ends.has_changed().unwrap_or(true) {
+            if !batch.is_empty() || is_over() {
                 return Ok(Answered { is_shared: true, ..answered });
             }
             let unchanged = answered.answer.index..=batch.cursor.index;
-            let has_same_rows = unchanged.contains(&cursor.index) && unchanged.contains(&group.cursor.index);
-            if !has_same_rows || !group.cursor.has_scope_of(batch.cursor) {
-                break;
-            }
+            let has_same_rows = unchanged.contains(&cursor.index) && unchanged.contains(&other.index);
+            found = found.filter(|_| has_same_rows && other.has_scope_of(batch.cursor));
         }
-        let Ok(answered) = timeout_at(deadline, group.wait(queries)).await else { return current().await };
+        // A group waits the whole time, even if its founder has less left. Otherwise each deadline would wake everybody.
+        let group = found.unwrap_or_else(|| queries.groups.start(key.clone(), cursor, at_most));
+        if std::mem::take(&mut is_first_wait) && (group.cursor, group.at_most) == (cursor, at_most) {
+            return group.wait(queries).await;
+        }
+        let Ok(answered) = timeout_at(deadline, group.wait(queries)).await else { break };
         let answered = answered?;
         let batch = answered.content().batch()?;
-        at_most = deadline.saturating_duration_since(Instant::now());
-        // Unless the permissions have changed, a snapshot may be due to the other cursor alone.
-        let is_needless = batch.is_snapshot && group.cursor != cursor && batch.cursor.has_scope_of(group.cursor);
-        if !batch.is_empty() && !is_needless && batch.cursor.index >= cursor.index {
-            return Ok(answered);
+        if group.suits(batch, cursor) {
+            if !batch.is_empty() || batch.patches.iter().any(|patch| patch.is_filtered.is_some()) {
+                return Ok(answered);
+            }
+            cursor = batch.cursor;
         }
-        if at_most.is_zero() || ends.has_changed().unwrap_or(true) {
-            return current().await;
+        if is_over() {
+            break;
         }
     }
-    queries.groups.start(key, cursor, at_most).wait(queries).await
+    current(cursor).await
 }
