@@ -61,14 +61,21 @@ impl Subscriber {
     pub(super) async fn after(self: &Arc<Self>, cursor: Cursor) -> Result<Delivery, Refused> {
         // Without jitter, equal streams of a client agent share one request to a server.
         let wait = self.server.allowed_wait(None);
-        let request = Request {
-            datacenter: self.remote.clone().unwrap_or_default(),
-            caller: caller_with(&self.token, &self.server),
-            client: self.peer,
-            body: self.query(Some(cursor), Some(wait)),
-        };
-        let served = self.server.node.serve(request).await;
-        self.receive(Some(cursor), served).await
+        loop {
+            let caller = caller_with(&self.token, &self.server);
+            let request = Request {
+                datacenter: self.remote.clone().unwrap_or_default(),
+                caller: caller.clone(),
+                client: self.peer,
+                body: self.query(Some(cursor), Some(wait)),
+            };
+            let served = self.server.node.serve(request).await;
+            let delivery = self.receive(Some(cursor), served).await;
+            // The agent's default token may have been replaced during the wait.
+            if caller == caller_with(&self.token, &self.server) {
+                return delivery;
+            }
+        }
     }
 
     /// Waits for the answer to the query with this cursor.
