@@ -237,6 +237,21 @@ fn a_client_agent_with_laxer_acls_opens_nothing_of_the_cluster() {
 }
 
 #[test]
+fn a_new_default_token_applies_to_the_next_event_of_a_stream() {
+    let agent = Agent::start_in_memory(&[&configuration("")]);
+    let narrow = token(&agent, "narrow", r#"key "app/open" { policy = "read" }"#);
+    manage(&agent, "PUT", "/v1/agent/token/default", json!({ "Token": MANAGEMENT }));
+    let mut stream = agent.send("GET", "/v1/changes?prefix=app/", "");
+    lines_up_to(&mut stream, "event: snapshot");
+    manage(&agent, "PUT", "/v1/agent/token/default", json!({ "Token": narrow }));
+    for key in ["secret", "open"] {
+        manage(&agent, "PUT", &format!("/v1/kv/app/{key}"), json!(1));
+    }
+    let events = lines_up_to(&mut stream, "app/open");
+    assert!(!events.contains("app/secret"), "{events}");
+}
+
+#[test]
 fn a_token_that_cannot_be_read_does_not_get_the_default_token() {
     let agent = Agent::start_in_memory(&[&configuration("")]);
     manage(&agent, "PUT", "/v1/agent/token/default", json!({ "Token": MANAGEMENT }));
