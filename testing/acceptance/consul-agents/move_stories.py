@@ -133,7 +133,7 @@ def there_again_and_finished(stage: Stage):
         cluster.until_migrate("check", join)
         cluster.migrate("back", join)
         cluster.migrate("back", join)
-        assert "lacks the data" in (text := another_consul(cluster)), text
+        assert "already have the data" in (text := another_consul(cluster)), text
         cluster.switch()
         cluster.until_migrate("finish")
         cluster.check_locks()
@@ -165,6 +165,7 @@ def back_goes_on_after_a_crash_before_the_join(stage: Stage):
             assert "no agent knows its servers" in (text := hand_back(cluster.server, consul, join)), text
             same(cluster.server.command("migrate", "status").returncode, 2)
             assert "name one with -join" in (text := cluster.server.command("migrate", "back").stdout), text
+            assert "lacks the data" in (text := another_consul(cluster)), text
         cluster.server.kill()
         cluster.ours.kill()
         del cluster.sessions[cluster.ours]
