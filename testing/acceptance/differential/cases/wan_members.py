@@ -31,7 +31,8 @@ def a_restarted_server_keeps_its_members(both: Both) -> None:
         at.kill("s1")
         # It has no `retry_join_wan`.
         at.start("s1")
-        at["c2"].get("/v1/kv/a?dc=dc1")
+        # Consul's new leader answers other reads before it has applied its log.
+        at["c2"].get("/v1/kv/a?dc=dc1&consistent")
         at["s1"].get(MEMBERS, select=fields("Name", "Status"))
 
 
