@@ -7,6 +7,7 @@ use quorate_base::Account;
 use quorate_base::account::Charge;
 use quorate_base::metrics::Registry;
 use quorate_gossip::keyring::{Key, Keyring};
+use quorate_gossip::wire::message::Exchange;
 use quorate_gossip::wire::stream::{BYTES_MAX, Frame, ReceiveError, Turn, receive, seal};
 use quorate_gossip::wire::{Dropped, Label, Malformed, Options, Unsendable};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
@@ -66,7 +67,8 @@ async fn what_has_arrived_is_paid_for() {
 fn only_a_long_frame_is_compressed() {
     let (keyring, options) = (Keyring::default(), Options { compress: true, ..Options::default() });
     for (length, is_compressed) in [(200_000, false), (300_000, true)] {
-        let frame = Frame::User(b"0123456789".repeat(length / 10).into());
+        let user_state = b"0123456789".repeat(length / 10).into();
+        let frame = Frame::Exchange(Exchange { is_join: false, nodes: Vec::new(), user_state });
         let bytes = seal(&frame, Turn::Request, NONCE, &keyring, &options).unwrap();
         assert_eq!(bytes.len() < length, is_compressed);
         assert_eq!(received(&bytes[..], Turn::Request, &keyring, &options).unwrap(), frame);
