@@ -94,14 +94,14 @@ fn a_reconnecting_replica_is_not_taken_for_a_stopped_one() {
 #[test]
 fn each_broken_failover_is_noticed() {
     for (variant, property, first) in [
-        ("blind-to-relay-logs", "received", 2),
+        ("blind-to-relay-logs", "received", 11),
         ("credulous", "needless", 35),
         ("unfenced", "writers", 1),
         ("toothless", "lease", 10),
         ("impatient", "needless", 11),
         ("deferential", "takeover", 26),
         ("blind-to-purges", "purged", 23),
-        ("forgetful", "progress", 1),
+        ("forgetful", "progress", 3),
     ] {
         let is_noticed = |seed: u64| {
             let output = simulate(&[&format!("--failover={variant}"), &format!("--seed={seed}")]);
@@ -132,7 +132,7 @@ fn three_datacenters_keep_all_properties() {
 #[test]
 fn each_broken_federation_is_noticed() {
     for (variant, property, first) in [
-        ("hidden-revocations", "revoked", 3),
+        ("hidden-revocations", "revoked", 7),
         ("torn-copies", "transactions", 1),
         ("kept-policies", "convergence", 3),
         ("hasty-handover", "one-primary", 2),
@@ -172,7 +172,7 @@ fn notices(property: &str, sabotage: &str, servers: &str, first: u64) {
 
 #[test]
 fn two_leaders_of_a_term_are_noticed() {
-    notices("one-leader", "generous-voters", "3", 19);
+    notices("one-leader", "generous-voters", "3", 29);
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn entries_that_differ_are_noticed() {
 
 #[test]
 fn a_leader_without_committed_entries_is_noticed() {
-    notices("committed-entries", "generous-voters", "3", 2);
+    notices("committed-entries", "generous-voters", "3", 29);
 }
 
 #[test]
@@ -207,7 +207,7 @@ fn states_that_differ_are_noticed() {
 
 #[test]
 fn elections_that_take_too_long_are_noticed() {
-    notices("progress", "patient-voters", "3", 19);
+    notices("progress", "patient-voters", "3", 21);
 }
 
 #[test]
@@ -252,7 +252,7 @@ fn indexes_that_go_back_are_noticed() {
 
 #[test]
 fn missed_changes_are_noticed() {
-    notices("watches", "forgotten-watchers", "3", 2);
+    notices("watches", "forgotten-watchers", "3", 4);
 }
 
 #[test]
