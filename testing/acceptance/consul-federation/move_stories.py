@@ -3,9 +3,8 @@
 import functools
 import uuid
 
-from lib.agents import wait_until
 from lib.checks import same
-from lib.members import POLL_SECONDS, QUORATE, Member, eventually
+from lib.members import QUORATE, Member, eventually
 from lib.mixed import AUTO_ENCRYPT, Stage
 from server import ServerError
 
@@ -13,9 +12,6 @@ from server import ServerError
 ALIVE, LEFT = 1, 3
 # Enough to reach each server, since Consul takes the next one after any error.
 ROUNDS = 6
-# Gossip may miss a server of Consul, which then takes a member that has left for failed until it exchanges its state.
-# In the WAN pool it does that once a minute, the first time within two, and it may pick the stand-in.
-WAN_SECONDS_MAX = 300
 
 
 class Site:
@@ -89,8 +85,7 @@ class Site:
 def check_federation(primary: Site, secondary: Site) -> None:
     """hashicorp/consul#4588: other datacenters went on calling a server that had been replaced."""
     for here, there in ((primary, secondary), (secondary, primary)):
-        knows_them = functools.partial(here.sees_only_the_servers_of, there)
-        wait_until(knows_them, WAN_SECONDS_MAX, f"{here.name} knew {there.name}'s servers", POLL_SECONDS)
+        eventually(functools.partial(here.sees_only_the_servers_of, there), f"{here.name} knew {there.name}'s servers")
         path = f"kv/site?raw&dc={there.name}"
         eventually(functools.partial(here.server.get, path), f"{here.name} reached {there.name}")
         for _ in range(ROUNDS):
