@@ -136,6 +136,31 @@ fn perform(pool: &mut Pool, now: &mut Duration, step: Step) {
 
 proptest! {
     #[test]
+    fn all_members_of_a_small_pool_hear_of_a_leave_directly(others in 1_u8..60, seed: u64) {
+        let now = Duration::ZERO;
+        let me = Identity { name: "me".into(), address: address_of("me"), tags: Tags::new() };
+        let mut pool = Pool::new(Config::default(), me, Box::new(|_| Ok(())), SavedState::default(), seed, now).unwrap();
+        let mut unaware: Vec<SocketAddr> = (0..others).map(|number| ([10, 0, 1, number], 8301).into()).collect();
+        for &address in &unaware {
+            let node = Name::from(address.to_string());
+            let meta = encode_tags(&Tags::new());
+            let alive = Alive { incarnation: 1, node, address, meta, versions: [1, 5, 2, 2, 5, 4] };
+            pool.receive(now, address, &[Message::Alive(alive)]);
+        }
+        pool.leave(now);
+        let is_intent = |message: &Message| match message {
+            Message::User(bytes) => matches!(serf::Message::decode(bytes), Ok(serf::Message::Leave { .. })),
+            _ => false,
+        };
+        while let Some(effect) = pool.next_effect() {
+            if let Effect::Send { to, messages } = effect && messages.iter().any(is_intent) {
+                unaware.retain(|address| *address != to);
+            }
+        }
+        prop_assert_eq!(unaware, []);
+    }
+
+    #[test]
     fn a_member_keeps_its_place_and_agrees_with_itself(steps in vec(step(), 1..50), seed: u64) {
         let me = Identity { name: "me".into(), address: address_of("me"), tags: Tags::new() };
         let saved = SavedState::default();

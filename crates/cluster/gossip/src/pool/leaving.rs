@@ -14,6 +14,9 @@ use crate::wire::serf::{Message, Status};
 
 /// How long a member answers pings after its goodbye. Serf waits as long.
 const LINGERS_FOR: Duration = Duration::from_secs(1);
+/// How many members also get the intent directly. Gossip repeats it least in small pools, such as that of the WAN, and
+/// may miss a member there even if no packet is lost.
+const DIRECT_INTENTS_MAX: usize = 64;
 
 /// This member's progress in leaving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +43,13 @@ impl Pool {
         }
         self.departure = Some(Departure::Announcing);
         self.change_status(now, &self.name.clone(), Status::Alive, Status::Leaving);
-        self.announce(now, |time, node| Message::Leave { time, node, prune: false });
+        let intent = self.own_intent(|time, node| Message::Leave { time, node, prune: false });
+        let alive = self.members.values().filter(|entry| entry.member.status == Status::Alive);
+        for entry in alive.take(DIRECT_INTENTS_MAX) {
+            // An intent is little more than a name, so it fits.
+            let _ = self.swim.tell(entry.member.address(), intent.clone());
+        }
+        self.pass_on(now, Class::Intent, Some(self.name.clone()), intent);
         self.settle(now);
     }
 

@@ -153,14 +153,19 @@ impl Pool {
         self.announce(now, |time, node| Message::Join { time, node });
     }
 
-    /// Broadcasts this member's intent, with a time that is later than all others.
+    /// Broadcasts this member's intent.
     pub(super) fn announce(&mut self, now: Duration, intent: impl FnOnce(LamportTime, Name) -> Message) {
+        let message = self.own_intent(intent);
+        self.pass_on(now, Class::Intent, Some(self.name.clone()), message);
+    }
+
+    /// Encodes this member's intent, with a time that is later than all others.
+    pub(super) fn own_intent(&mut self, intent: impl FnOnce(LamportTime, Name) -> Message) -> Bytes {
         let time = self.clock.next();
         self.clock.witness(time);
         if let Some(entry) = self.members.get_mut(&self.name) {
             entry.heard = time;
         }
-        let message = intent(time, self.name.clone()).encode();
-        self.pass_on(now, Class::Intent, Some(self.name.clone()), message);
+        intent(time, self.name.clone()).encode()
     }
 }

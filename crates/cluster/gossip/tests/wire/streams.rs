@@ -44,7 +44,8 @@ fn refusal(bytes: &[u8], keyring: &Keyring, options: &Options) -> Dropped {
 
 #[tokio::test]
 async fn a_frame_is_complete_before_the_stream_ends_however_it_is_cut() {
-    let (keyring, options) = (Keyring::default(), Options { compress: false, ..Options::default() });
+    let keyring = Keyring::default();
+    let options = Options { compress: false, ..Options::default() };
     let frame = Frame::User("a message".into());
     let bytes = seal(&frame, Turn::Request, NONCE, &keyring, &options).unwrap();
     let (mut ours, mut theirs) = tokio::io::duplex(1);
@@ -57,7 +58,8 @@ async fn a_frame_is_complete_before_the_stream_ends_however_it_is_cut() {
 
 #[tokio::test]
 async fn what_has_arrived_is_paid_for() {
-    let (keyring, options) = (Keyring::default(), Options { compress: false, ..Options::default() });
+    let keyring = Keyring::default();
+    let options = Options { compress: false, ..Options::default() };
     let bytes = seal(&Frame::User(vec![0; 50_000].into()), Turn::Request, NONCE, &keyring, &options).unwrap();
     let received = receive(&mut &bytes[..], Turn::Request, &keyring, &options, &mut charge(20_000)).await;
     assert!(matches!(received, Err(ReceiveError::NoRoom(_))));
@@ -65,7 +67,8 @@ async fn what_has_arrived_is_paid_for() {
 
 #[test]
 fn only_a_long_frame_is_compressed() {
-    let (keyring, options) = (Keyring::default(), Options { compress: true, ..Options::default() });
+    let keyring = Keyring::default();
+    let options = Options { compress: true, ..Options::default() };
     for (length, is_compressed) in [(200_000, false), (300_000, true)] {
         let user_state = b"0123456789".repeat(length / 10).into();
         let frame = Frame::Exchange(Exchange { is_join: false, nodes: Vec::new(), user_state });
@@ -77,7 +80,8 @@ fn only_a_long_frame_is_compressed() {
 
 #[test]
 fn announced_lengths_do_not_take_memory() {
-    let (keyring, options) = (Keyring::default(), Options::default());
+    let keyring = Keyring::default();
+    let options = Options::default();
     let ends = |bytes: &[u8]| {
         let error = received(bytes, Turn::Request, &keyring, &options).unwrap_err();
         matches!(error, ReceiveError::Stream(error) if error.kind() == std::io::ErrorKind::UnexpectedEof)
@@ -99,7 +103,8 @@ fn announced_lengths_do_not_take_memory() {
 
 #[test]
 fn whoever_does_not_belong_here_is_refused_after_the_first_bytes() {
-    let (none, some) = (Keyring::default(), Keyring::new(Key::new(&[1; 16]).unwrap()));
+    let none = Keyring::default();
+    let some = Keyring::new(Key::new(&[1; 16]).unwrap());
     let options = Options::default();
     let labelled = Options { label: Label::new("a label of 19 bytes").unwrap(), ..Options::default() };
     assert_eq!(refusal(&[0], &some, &options), Dropped::NotEncrypted);
