@@ -4,7 +4,7 @@ import tempfile
 
 from federation import OPEN, Json, Layout, await_answer, eventually, federated, fields, long_case, wan_address
 from server import Server, free_port
-from story import Both, Side, case
+from story import Answer, Both, Side, case, exchange
 
 from cases.wan import KEYRING, MEMBERS, register
 from cases.wan_query import execute, prepare
@@ -24,6 +24,13 @@ def await_datacenters(agent: Both, count: int) -> None:
     agent.get("/v1/catalog/datacenters", until=lambda names: len(names) == count, unordered=True)
 
 
+def first_read(side: Side) -> object:
+    # Unless a read is consistent, Consul's new leader may answer it before it has applied its log.
+    mode = "&consistent" if side.laws is None else ""
+    answer = exchange(side, "GET", f"/v1/kv/a?dc=dc1&raw{mode}", None, None, False)
+    return (answer.status, answer.body) if isinstance(answer, Answer) else str(answer)
+
+
 @long_case
 def a_restarted_server_keeps_its_members(both: Both) -> None:
     with federated(both, OPEN) as at:
@@ -31,8 +38,8 @@ def a_restarted_server_keeps_its_members(both: Both) -> None:
         at.kill("s1")
         # It has no `retry_join_wan`.
         at.start("s1")
-        # Consul's new leader answers other reads before it has applied its log.
-        at["c2"].get("/v1/kv/a?dc=dc1&consistent")
+        at["c2"].agree("the first read finds the key", first_read)
+        at["c2"].get("/v1/kv/a?dc=dc1")
         at["s1"].get(MEMBERS, select=fields("Name", "Status"))
 
 
