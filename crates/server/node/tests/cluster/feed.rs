@@ -4,8 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_base::Account;
+use quorate_base::metrics::Registry;
 use quorate_protocol::feed::{Batch, Cursor, Subscription};
-use quorate_protocol::{Answered, Ask, Consistency, HealthQuery, Query, Tags, Wait};
+use quorate_protocol::{
+    Answered, Ask, Body, Consistency, FilterText, HealthQuery, Query, Refusal, Request, Tags, Wait,
+};
 use quorate_state::{KeyOperation, KeyValue, KeyVerb, Node, Operation, Registration, Service, TxnOperation};
 use tokio::time::sleep;
 
@@ -104,6 +108,25 @@ async fn writes_elsewhere_do_not_keep_subscribers_from_sharing_an_answer() {
 
     world.write(leader, "app/a", "2").await.unwrap();
     assert!(Arc::ptr_eq(&after(Some(first)).await, &after(Some(second)).await));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscriber_without_room_is_refused_before_its_patterns_are_compiled() {
+    let account = Account::new(8 << 20, &Registry::default());
+    let world = World::start_with(|config, _| config.account = account.clone()).await;
+    // The client's share still has room for a wait, but not for a filter.
+    let client = Some([10, 9, 0, 1].into());
+    let mut held = account.open(client);
+    held.add(1 << 20).unwrap();
+    // Compiling this pattern would end with a different error.
+    let filter = FilterText::new(br#"Node.Node matches "(""#);
+    let list = Query::Health(HealthQuery { service: "web".into(), filter, ..HealthQuery::default() }.into());
+    let cursor = cursor_after(&world, "app/a").await.index.to_string().parse().ok();
+    let wait = Some(Wait::for_batch(Duration::from_secs(3)));
+    let ask = Ask { wait, ..now(list.changes_after(cursor).unwrap(), Consistency::Default) };
+    let request = Request { client, ..Request::local(Body::Ask(ask)) };
+    let reply = world.node(world.leader()).serve(request).await.reply().await;
+    assert!(matches!(reply, Err(Refusal::NoRoom(_))), "{reply:?}");
 }
 
 /// Waits at the client agent for a change under `app/`.

@@ -47,7 +47,7 @@ impl Groups {
 impl Group {
     async fn wait(&self, queries: &SharedQueries) -> Result<Answered, Refusal> {
         let answered = queries.wait_for(at(self.key.clone(), Some(self.cursor)), Wait::for_batch(self.at_most)).await;
-        // Whoever comes back first must not find this cursor, which is outdated now.
+        // This cursor is outdated now, so the next request must not find it.
         self.close();
         answered
     }
