@@ -53,6 +53,13 @@ fn the_change_feed_keeps_all_properties() {
     assert!(output.status.success(), "{}", text(&output));
 }
 
+/// A new server forwards a query before it has applied anything. The answer must still say that ACLs hide rows.
+#[test]
+fn a_server_without_a_state_forwards_whole_answers() {
+    let output = simulate(&["--feed", "--seed=8139"]);
+    assert!(output.status.success(), "{}", text(&output));
+}
+
 /// Snapshots have no removals, so this also shows that subscribers get deltas.
 #[test]
 fn patches_without_their_removals_are_noticed() {

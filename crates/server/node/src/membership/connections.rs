@@ -203,6 +203,10 @@ impl Peers for Connections {
         present.map(|server| server.format_newest).min().unwrap_or(FORMAT_FIRST)
     }
 
+    fn is_known(&self, id: NodeId) -> bool {
+        distinct(&self.servers.borrow()).any(|server| server.id == id && server.presence != Presence::Left)
+    }
+
     fn format_finalized(&self) -> Option<Format> {
         distinct(&self.servers.borrow()).filter_map(|server| server.format_finalized).max()
     }

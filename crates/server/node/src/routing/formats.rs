@@ -1,13 +1,16 @@
 //! The format in which requests are sent. Until an upgrade is finalized, any server may go back to its earlier release.
 
-use quorate_state::{FORMAT_OF_CHANGE_FEED, Format};
+use quorate_consensus::NodeId;
+use quorate_state::{FORMAT_FIRST, FORMAT_OF_CHANGE_FEED, Format};
 
 use super::Router;
 
 impl Router {
-    /// The format of requests that need no newer one.
-    pub(super) fn format_in_use(&self) -> Format {
-        let readable = self.route.format();
+    /// The format of requests to a server that need no newer one. The reply has it too, and lacks what was added later.
+    pub(super) fn format_for(&self, server: NodeId) -> Format {
+        // A server forwards most while it catches up, and until then its state has an outdated format.
+        let advertised = self.peers().filter(|peers| peers.is_known(server)).map_or(FORMAT_FIRST, |it| it.format());
+        let readable = self.route.format().max(advertised.min(self.local.format_newest));
         let automatic_max = self.local.format_automatic_max;
         if readable <= automatic_max {
             return readable;

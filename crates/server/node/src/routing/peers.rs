@@ -66,8 +66,13 @@ pub trait Peers: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// The newest format that all servers can read, for a client agent. Servers know that from their state.
+    /// The newest format that all known servers can read.
     fn format(&self) -> Format;
+
+    /// Whether gossip has reported this server. A follower may hear from its leader earlier.
+    fn is_known(&self, _server: NodeId) -> bool {
+        false
+    }
 
     /// The active format, if a server says that it is one that had to be finalized.
     fn format_finalized(&self) -> Option<Format> {
