@@ -148,6 +148,9 @@ impl Local<'_> {
         note(format!("Going back to {:?}. For the cause, see `journalctl -u {name}`.", before.program));
         match self.replace(plan, old.as_deref(), before, |_| Ok(())).await {
             Ok(after) => {
+                if let Err(problem) = before.check_registrations(&after) {
+                    note(format!("WARNING: After going back, {problem}"));
+                }
                 let ended = before.ended_sessions(&after).len();
                 Err(Failure::new(format!("{name} runs {:?} again. Sessions that have ended: {ended}", before.program)))
             }

@@ -106,12 +106,15 @@ impl Servers {
     }
 }
 
-/// The answer of a route below `/v1/`.
+/// The answer of a route below `/v1/`. It must be whole: what the token can't see would be lost without a warning.
 pub(super) async fn read_json(client: &Client, path: &str, limit: Duration) -> Result<Value, String> {
-    let answer = timeout(limit, client.raw_get(&format!("/v1/{path}"), &[], &Query::default())).await;
+    let answer = timeout(limit, client.raw_get_with_filtered(&format!("/v1/{path}"), &Query::default())).await;
     let answer = answer.map_err(|_| format!("no answer within {limit:?}"))?;
-    let body = answer.and_then(RawAnswer::success).map_err(|error| error.to_string())?;
-    quorate_json::value(&body).map_err(|error| error.to_string())
+    let (answer, is_filtered) = answer.map_err(|error| error.to_string())?;
+    if is_filtered {
+        return Err("your token may not read all of it".to_owned());
+    }
+    quorate_json::value(&answer.success().map_err(|error| error.to_string())?).map_err(|error| error.to_string())
 }
 
 /// An address as the host of a URL.

@@ -68,29 +68,28 @@ impl Unit {
     /// The commands in the unit's files, except in these drop-ins.
     pub(super) async fn commands(&self, without: &[PathBuf]) -> Result<Commands, String> {
         let paths = format!("{} {}", self.property("FragmentPath").await?, self.property("DropInPaths").await?);
-        let mut commands = Commands::default();
-        for path in paths.split_whitespace().filter(|path| without.iter().all(|it| it != Path::new(path))) {
-            commands.read(&std::fs::read_to_string(path).map_err(|error| format!("{path}: {error}"))?);
-        }
-        Ok(commands)
+        read_commands(paths.split_whitespace().filter(|path| without.iter().all(|it| it != Path::new(path))))
     }
 
     /// The drop-ins that systemd reads after this one, each with its commands.
     pub(super) async fn overriding(&self, drop_in: &Path) -> Result<Vec<(String, Commands)>, String> {
         let paths = self.property("DropInPaths").await?;
         let later = paths.split_whitespace().filter(|path| Path::new(path).file_name() > drop_in.file_name());
-        let read = |path: &str| {
-            let mut commands = Commands::default();
-            commands.read(&std::fs::read_to_string(path).map_err(|error| format!("{path}: {error}"))?);
-            Ok((path.to_owned(), commands))
-        };
-        later.map(read).collect()
+        later.map(|path| Ok((path.to_owned(), read_commands([path])?))).collect()
     }
 
     /// The path of a drop-in, below `/etc` or `/run`.
     pub(super) fn drop_in(&self, root: &str, file: &str) -> PathBuf {
         Path::new(root).join("systemd/system").join(format!("{}.d", self.name)).join(file)
     }
+}
+
+fn read_commands<'a>(paths: impl IntoIterator<Item = &'a str>) -> Result<Commands, String> {
+    let mut commands = Commands::default();
+    for path in paths {
+        commands.read(&std::fs::read_to_string(path).map_err(|error| format!("{path}: {error}"))?);
+    }
+    Ok(commands)
 }
 
 impl Process {

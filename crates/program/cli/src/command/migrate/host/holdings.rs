@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_api::client::{Client, Query};
+use quorate_api::client::Client;
 use serde_json::Value;
-use tokio::time::timeout;
 
 use super::Program;
+use crate::command::migrate::servers::read_json;
 
 /// An agent that is starting may hold a request for longer. It is then asked again.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -26,7 +26,8 @@ pub(super) struct Holdings {
 impl Holdings {
     /// Fails unless the agent reaches a leader.
     pub(super) async fn read(client: &Client) -> Result<Self, String> {
-        let read = async |path: &str| read_whole(client, path).await.map_err(|error| format!("{path}: {error}"));
+        let read =
+            async |path: &str| read_json(client, path, TIMEOUT).await.map_err(|error| format!("{path}: {error}"));
         let by_id = async |path| quorate_json::from_value(read(path).await?).map_err(|error| error.to_string());
         let agent = read("agent/self").await?;
         let is_ours = ["quorate", "quorate_agent"].iter().any(|tag| agent["Member"]["Tags"][tag].is_string());
@@ -53,11 +54,13 @@ impl Holdings {
 
     /// Fails unless `after` has all of these services and checks.
     pub(super) fn check_registrations(&self, after: &Self) -> Result<(), String> {
-        let missing = |before: &BTreeMap<String, Value>, after: &BTreeMap<_, _>| {
-            before.keys().find(|id| !after.contains_key(*id)).cloned()
-        };
-        let missing = missing(&self.services, &after.services).or_else(|| missing(&self.checks, &after.checks));
-        missing.map_or(Ok(()), |id| Err(format!("it lacks the service or check {id:?}; was its file removed?")))
+        let services = self.services.keys().filter(|id| !after.services.contains_key(*id));
+        let checks = self.checks.keys().filter(|id| !after.checks.contains_key(*id));
+        let missing = Vec::from_iter(services.chain(checks));
+        if missing.is_empty() {
+            return Ok(());
+        }
+        Err(format!("it lacks the services or checks {missing:?}; were their files removed?"))
     }
 
     pub(super) fn ended_sessions(&self, after: &Self) -> Vec<&String> {
@@ -67,17 +70,6 @@ impl Holdings {
     pub(super) fn summary(&self) -> String {
         format!("services {}, checks {}, sessions {}", self.services.len(), self.checks.len(), self.sessions.len())
     }
-}
-
-/// What the token can't see would be lost without a warning.
-async fn read_whole(client: &Client, path: &str) -> Result<Value, String> {
-    let answer = timeout(TIMEOUT, client.raw_get_with_filtered(&format!("/v1/{path}"), &Query::default())).await;
-    let answer = answer.map_err(|_| format!("no answer within {TIMEOUT:?}"))?;
-    let (answer, is_filtered) = answer.map_err(|error| error.to_string())?;
-    if is_filtered {
-        return Err("your token may not read all of it".to_owned());
-    }
-    quorate_json::value(&answer.success().map_err(|error| error.to_string())?).map_err(|error| error.to_string())
 }
 
 /// Releases differ in which of these lists they fill.
