@@ -28,6 +28,9 @@ const VALIDITY: Duration = Duration::from_mins(2);
 /// Consul doesn't stop a TTL's timer when a check of a different kind replaces it, so it must never fire.
 const TTL: Duration = Duration::from_hours(100 * 365 * 24);
 
+/// The stand-in's output, which stays only if the command is killed.
+const NOTICE: &str = "This check is not running. If that lasts, run `quorate migrate host-back` again. Last output: ";
+
 /// A check for which a TTL check stands in.
 pub struct Original {
     name: String,
@@ -40,6 +43,7 @@ pub fn replace(host: &Host, directory: &Path, statuses: &BTreeMap<String, (Strin
     for (name, mut file) in check_files(host, directory)? {
         let id = file["Check"]["CheckID"].as_str().unwrap_or_default().to_owned();
         let Some((status, output)) = statuses.get(&id).filter(|_| file.get(ORIGINAL).is_none()) else { continue };
+        let output = format!("{NOTICE}{output}");
         let state = json!({"CheckID": id, "Output": output, "Status": status, "Expires": expires});
         write(host, &directory.join(STATES), &name, &state)?;
         file[ORIGINAL] = file.clone();
