@@ -1,6 +1,6 @@
 //! The proxy and connect parts of a service, in the format in which Consul returns them.
 //!
-//! Quorate runs no proxy and only keeps what is registered (see [`crate::kept`]). So these types just define which
+//! Quorate keeps what is registered (see [`crate::kept`]). So these types just define which
 //! fields exist, which may be left out, and which older spellings are accepted.
 
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ use crate::wire::{is_false, is_zero};
 #[serde(rename = "struct { *structs.Alias }", rename_all = "PascalCase", default)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "ConnectProxy"))]
 pub struct ConnectProxy {
-    /// How traffic is intercepted. Only Envoy uses this.
+    /// How traffic is intercepted. Stored, without effect.
     #[serde(alias = "transparent_proxy", skip_serializing_if = "TransparentProxy::is_default")]
     pub transparent_proxy: TransparentProxy,
     /// The service behind the proxy.
@@ -51,15 +51,15 @@ pub struct ConnectProxy {
     /// The services that it connects to.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub upstreams: Vec<Upstream>,
-    /// Stored for Envoy.
+    /// Whether Envoy reaches other datacenters through a mesh gateway.
     #[serde(alias = "mesh_gateway")]
     pub mesh_gateway: MeshGateway,
-    /// Stored for Envoy.
+    /// The paths that Envoy opens without TLS.
     pub expose: Expose,
-    /// Stored for Envoy.
+    /// Stored, without effect. If one is required, Envoy denies all callers.
     #[serde(alias = "envoy_extensions", deserialize_with = "free_form::list", skip_serializing_if = "Vec::is_empty")]
     pub envoy_extensions: Vec<Value>,
-    /// Stored for Envoy.
+    /// Where Envoy logs connections and requests.
     #[serde(alias = "access_logs", deserialize_with = "free_form::optional", skip_serializing_if = "Option::is_none")]
     pub access_logs: Option<Value>,
 }
@@ -226,7 +226,7 @@ pub struct Upstream {
     /// Settings that the proxy itself reads.
     #[serde(deserialize_with = "free_form::map", skip_serializing_if = "BTreeMap::is_empty")]
     pub config: BTreeMap<String, Value>,
-    /// Stored for Envoy.
+    /// Whether Envoy reaches other datacenters through a mesh gateway.
     #[serde(alias = "mesh_gateway")]
     pub mesh_gateway: MeshGateway,
     /// Whether it comes from a central configuration.

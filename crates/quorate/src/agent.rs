@@ -1,7 +1,7 @@
 //! The agent: runs a server with its settings until a signal or a disk failure stops it.
 //!
 //! One runtime thread runs consensus, the apply task and, unless `performance.http_thread` says otherwise, HTTP. The
-//! log, checks, failover and a database's lease have a thread each, DNS has several, and long encodings go to the
+//! log, checks, xDS, failover and a database's lease have a thread each, DNS has several, and long encodings go to the
 //! runtime's blocking threads. On one or two processors that costs two thirds of what a thread pool does.
 //!
 //! **Invariants**
@@ -24,6 +24,7 @@ mod expiry;
 mod exposure;
 mod failover;
 mod files;
+mod grpc;
 mod identity;
 mod introducer;
 mod last_seen;

@@ -320,6 +320,7 @@ const MODULES: &[(&str, &str)] = &[
     ("quorate_node", "agent.server"),
     ("quorate_peer", "agent.peer"),
     ("quorate_proxy", "proxy"),
+    ("quorate_xds", "agent.envoy"),
 ];
 
 /// The module of a line. Programs wait for lines such as `agent: Synced node info`, so ours use Consul's module names.

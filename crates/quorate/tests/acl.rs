@@ -118,7 +118,9 @@ impl Filled {
             "/v1/query/" => &self.query,
             "/v1/config/" => "service-defaults/zebra",
             "/v1/connect/intentions/" => &self.intention,
-            "/v1/connect/intentions/check" | "/v1/connect/intentions/exact" => "?source=zebra&destination=zebra",
+            "/v1/connect/intentions/check" | "/v1/connect/intentions/exact" | "/v1/explain/connection" => {
+                "?source=zebra&destination=zebra"
+            }
             "/v1/connect/intentions/match" => "?by=source&name=zebra",
             "/v1/changes" => "?prefix=&wait=1s",
             "/v1/search/kv" => "?q=ebr",

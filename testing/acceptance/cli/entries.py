@@ -53,8 +53,10 @@ CASES = [
     case("intention delete web db"),
     case("intention delete cron db"),
     case("intention get web db"),
+    case("config write -", stdin=b'Kind = "ingress-gateway" Name = "door"'),
+    case("config delete -kind=ingress-gateway -name=door"),
 ]
-WARNING = re.compile(r"^Warning: .*Envoy.*\n", re.MULTILINE)
+WARNING = re.compile(r"^Warning: .*does not configure gateways\n", re.MULTILINE)
 
 
 def run(binary: str, agent: server.Server, directory: pathlib.Path, one: Case) -> tuple[int, str, str]:
@@ -83,7 +85,7 @@ def outcomes(programs: dict[str, str], directory: pathlib.Path) -> list[tuple[st
     with concurrent.futures.ThreadPoolExecutor() as pool:
         printed = dict(zip(programs, pool.map(lambda kind: results(programs, directory, kind), programs), strict=True))
     reference = printed["consul"].pop("consul")
-    found = [("a protocol gets a warning about Envoy", bool(WARNING.match(printed["quorate"]["quorate"][1][2])))]
+    found = [("a gateway gets a warning", bool(WARNING.match(printed["quorate"]["quorate"][-2][2])))]
     for kind, by_program in printed.items():
         for program, runs in by_program.items():
             for one, expected, (code, output, errors) in zip(CASES, reference, runs, strict=True):

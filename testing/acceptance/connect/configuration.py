@@ -82,7 +82,7 @@ def misuse_is_explained():
         file = mesh.directory / "file"
         file.write_text("precious")
         for words, message in [
-            ("envoy -sidecar-for=web", "no xDS for Envoy"),
+            ("envoy -gateway=mesh", "Gateways are not supported"),
             ("proxy", "must be specified"),
             ("proxy -sidecar-for=web", "No sidecar proxy registered for web"),
             ("proxy -service=web -listen=:1", "-service-addr must be specified"),

@@ -22,11 +22,16 @@ def prints(command, expected, variables):
 
 
 def the_guide_works_as_written():
+    follow(PAGE)
+
+
+def follow(page, **programs):
     """A reader is slower than a script, so each command is repeated until it prints what the guide shows."""
-    text, running = PAGE.read_text(), []
+    text, running = page.read_text(), []
     with tempfile.TemporaryDirectory(prefix="acceptance-") as name:
         directory = pathlib.Path(name)
-        (directory / "quorate").symlink_to(QUORATE_BIN)
+        for program, path in ({"quorate": QUORATE_BIN} | programs).items():
+            (directory / program).symlink_to(path)
         for file, content in re.findall(r"```hcl\n# (\S+)\n(.*?)```", text, re.DOTALL):
             (directory / file).write_text(content)
         steps = re.findall(r"^\$ (.*)\n((?:[^$`].*\n)*)", text, re.MULTILINE)

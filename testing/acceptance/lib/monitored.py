@@ -53,7 +53,7 @@ def server(directory: pathlib.Path) -> Iterator[Server]:
     tools.run(QUORATE_BIN, "tls", "cert", "create", "-server", cwd=directory)
     certificate, wan_port = directory / "dc1-server-consul-0", free_port()
     features = f"""
-        ports {{ https = {free_port()}, serf_wan = {free_port()} }}
+        ports {{ https = {free_port()}, grpc = {free_port()}, serf_wan = {free_port()} }}
         tls {{ https {{ cert_file = "{certificate}.pem", key_file = "{certificate}-key.pem" }} }}
         audit {{ enabled = true, sink "file" {{ path = "{directory}/audit.json" }} }}
         limits {{ request_limits {{ mode = "enforcing", write_rate = 1000 }} }}

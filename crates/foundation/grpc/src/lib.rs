@@ -50,12 +50,20 @@ pub enum Code {
     Unknown = 2,
     /// The request is malformed.
     InvalidArgument = 3,
+    /// The caller lacks a permission.
+    PermissionDenied = 7,
+    /// The call is over a limit.
+    ResourceExhausted = 8,
     /// The server is not set up for this call.
     FailedPrecondition = 9,
     /// The caller should start over. Consul's agent drops what it has, and subscribes again.
     Aborted = 10,
     /// The server does not have this method.
     Unimplemented = 12,
+    /// The server can't answer now. The caller should try again.
+    Unavailable = 14,
+    /// The caller's token is unknown.
+    Unauthenticated = 16,
 }
 
 /// The trailers that end a call.

@@ -60,7 +60,7 @@ mod ui_files;
 mod views;
 
 pub use audit::AuditSink;
-pub use local::{Hooks, Leaving, Local, LogSource, Reloading, SettingToken};
+pub use local::{Hooks, Leaving, Local, LogSource, Reloading, SettingToken, Xds};
 pub use networks::{InvalidNetwork, Network};
 pub use origins::{InvalidOrigin, Origin};
 pub use routes::{Needs, described as routes};

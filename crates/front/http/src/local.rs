@@ -1,11 +1,13 @@
 //! What the agent's routes need besides the node: the agent, and what only the surrounding program can do.
 
 use std::future::Future;
+use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_agent::Agent;
+use quorate_agent::{Agent, EnvoyStatus};
 use quorate_node::AgentToken;
 use quorate_node::extension::Migrations;
 use quorate_state::Secret;
@@ -40,6 +42,20 @@ pub struct Hooks {
     pub logs: Option<Arc<dyn LogSource>>,
     /// Where audit events go. Without it, there are none.
     pub audit: Option<AuditSink>,
+    /// What serves Envoy, if anything does.
+    pub xds: Option<Arc<Xds>>,
+}
+
+/// Where xDS is served, and to whom.
+pub struct Xds {
+    /// The addresses of `ports.grpc` that could be opened.
+    pub addresses: Vec<SocketAddr>,
+    /// Its Unix sockets.
+    pub sockets: Vec<PathBuf>,
+    /// The addresses of `ports.grpc_tls` that could be opened.
+    pub tls_addresses: Vec<SocketAddr>,
+    /// Lists the Envoys that are connected.
+    pub envoys: Box<dyn Fn() -> Vec<EnvoyStatus> + Send + Sync>,
 }
 
 /// A reload in progress.

@@ -74,11 +74,12 @@ impl Rules {
 
 /// Whether one of our own routes would show or change what is behind a blocked path.
 fn leads_around(path: &[u8], blocked: &[u8]) -> bool {
-    const SAME_DATA: [(&[u8], &[u8]); 5] = [
+    const SAME_DATA: [(&[u8], &[u8]); 6] = [
         (b"/v1/changes", b"/v1/kv/"),
         (b"/v1/changes", b"/v1/health/service/"),
         (b"/v1/search/", b"/v1/kv/"),
         (b"/v1/grid", b"/v1/kv/quorate-grid/"),
+        (b"/v1/explain/connection", b"/v1/connect/intentions"),
         (b"/v1/explain/dns/", b"/v1/health/service/"),
     ];
     SAME_DATA

@@ -6,13 +6,13 @@
 use std::path::PathBuf;
 use std::sync::{Arc, RwLock};
 
+use quorate_base::network::Stream;
 use quorate_base::panics::OrAbort as _;
 pub use quorate_tls::files::FileError as TlsError;
 pub use quorate_tls::{CipherSuite, TlsVersion};
 use quorate_tls::{OwnCertificate, Roots, Setup, files};
 use rustls::server::{ClientHello, ResolvesServerCert, ServerConfig};
 use rustls::sign::CertifiedKey;
-use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
@@ -100,7 +100,13 @@ impl Tls {
         self.current.read().or_abort().clone()
     }
 
-    pub(crate) async fn accept(&self, stream: TcpStream) -> std::io::Result<TlsStream<TcpStream>> {
+    /// Whether clients need a certificate.
+    pub fn verifies_clients(&self) -> bool {
+        self.current().files.verify_clients
+    }
+
+    /// Does the server's part of the handshake.
+    pub async fn accept<S: Stream>(&self, stream: S) -> std::io::Result<TlsStream<S>> {
         let config = self.current().config;
         TlsAcceptor::from(config).accept(stream).await
     }

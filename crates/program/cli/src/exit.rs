@@ -36,6 +36,7 @@ exits! {
     DOCTOR_CRITICAL = 3 for "doctor" => "Something is critical.";
     FAILED_SOMEWHERE = 2 for "exec" => "The command failed on a node, or did not end in time.";
     ACCESS_DENIED = 2 for "explain acl" => "The token may not do this.";
+    CONNECTION_HINDERED = 2 for "explain connection" => "Something is in the way.";
     SOME_NOT_IN_DNS = 2 for "explain dns" => "Some instances are not in DNS.";
     NONE_IN_DNS = 3 for "explain dns" => "No instance is in DNS.";
     FAILOVER_WARNING = 1 for "failover" => "The command failed, or `check` has a warning.";

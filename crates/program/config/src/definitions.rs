@@ -8,7 +8,7 @@ use std::slice;
 use std::sync::Arc;
 
 use quorate_agent::machine::Machine;
-use quorate_agent::{AgentError, CheckDefinition, NEEDS_ENVOY, ServiceDefinition, Settings as AgentSettings};
+use quorate_agent::{AgentError, CheckDefinition, ServiceDefinition, Settings as AgentSettings, UNSERVED};
 use quorate_api::definition::check_from_file;
 use quorate_hcl::{Kind as Tree, Member, Object, Value};
 use quorate_state::{CheckStatus, MEMBERSHIP_CHECK, SERVER_SERVICE};
@@ -54,9 +54,7 @@ impl Definitions {
                 match definition.kind {
                     DefinitionKind::Service => {
                         let service = definition.service()?;
-                        findings
-                            .warnings
-                            .extend(service.keys_for_envoy().iter().map(|key| definition.needs_envoy(key)));
+                        findings.warnings.extend(service.unserved_keys().iter().map(|key| definition.unserved(key)));
                         services.push(service);
                     }
                     DefinitionKind::Check => checks.push(definition.check_of_its_own()?),
@@ -245,11 +243,11 @@ impl Definition {
         service_of(&self.json()).map_err(|problem| self.blame(&problem))
     }
 
-    fn needs_envoy(&self, key: &str) -> Finding {
+    fn unserved(&self, key: &str) -> Finding {
         match key.rsplit_once('.') {
             // A key in a list of blocks has no single line.
-            Some((list, last)) if !self.has(key) => self.finding(list, format_args!("{last}: {NEEDS_ENVOY}")),
-            _ => self.finding(key, NEEDS_ENVOY),
+            Some((list, last)) if !self.has(key) => self.finding(list, format_args!("{last}: {UNSERVED}")),
+            _ => self.finding(key, UNSERVED),
         }
     }
 

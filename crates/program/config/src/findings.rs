@@ -46,6 +46,10 @@ impl Finding {
         Self::about(&entry.origin, problem)
     }
 
+    pub(super) fn followed_by(&self, consequence: &str) -> Self {
+        Self { origin: self.origin.clone(), text: format!("{}; {consequence}", self.text) }
+    }
+
     /// Their lines: those without a location first, then by file and line, those about flags last.
     fn lines(mut findings: Vec<Self>) -> Vec<String> {
         findings.sort_by_key(|finding| match &finding.origin {

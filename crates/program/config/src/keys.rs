@@ -49,8 +49,8 @@ pub enum Treatment {
 
 /// Reasons that several keys have in common for having no effect.
 const ENTERPRISE: &str = "only Consul Enterprise has it";
-const GRPC: &str = "there is no gRPC interface";
-const MESH: &str = "Quorate does not serve Envoy, gateways or managed proxies";
+const GRPC: &str = "gRPC is used only for xDS, and its connections are checked every 30 s";
+const MESH: &str = "Quorate does not serve this part of the mesh";
 const CACHE_RATE: &str = "cached answers follow each change, without a rate limit";
 const OTHER_FAMILY: &str = "the node has one address: advertise_addr";
 const PEERING: &str = "Quorate does not peer clusters";
@@ -102,7 +102,7 @@ static KEYS: &[Key] = &[
     key("tombstone_ttl", Duration, Served),
     // Consul's, by name.
     key("addresses.dns", Text, Served),
-    key("addresses.grpc", Text, WarnedThat(GRPC)),
+    key("addresses.grpc", Text, Served),
     key("advertise_addr", Text, Served),
     key("advertise_addr_ipv4", Text, WarnedThat(OTHER_FAMILY)),
     key("advertise_addr_ipv6", Text, WarnedThat(OTHER_FAMILY)),
@@ -177,7 +177,7 @@ static KEYS: &[Key] = &[
     key("ports.dns", Int, Served),
     key("ports.expose_max_port", Int, WarnedThat(MESH)),
     key("ports.expose_min_port", Int, WarnedThat(MESH)),
-    key("ports.grpc", Int, NoEffectIf("-1", GRPC)),
+    key("ports.grpc", Int, Served),
     key("ports.http", Int, Served),
     key("ports.https", Int, Served),
     key("ports.proxy_max_port", Int, WarnedThat(MESH)),

@@ -52,6 +52,7 @@ fn outbound(any: &str, target: &str) -> Option<IpAddr> {
 const TEMPLATES: &[&str] = &[
     "addresses.dns",
     "addresses.grpc",
+    "addresses.grpc_tls",
     "addresses.http",
     "addresses.https",
     "advertise_addr",

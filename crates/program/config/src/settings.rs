@@ -26,6 +26,7 @@ mod entries;
 mod failover;
 mod federation;
 mod gossip;
+mod grpc;
 mod http;
 mod limits;
 mod listeners;
@@ -52,6 +53,7 @@ pub use self::entries::EntrySettings;
 pub use self::failover::{ApiSettings, ConsulSettings, FailoverSettings, LeaseSettings};
 pub use self::federation::{FederationSettings, WanSettings};
 pub use self::gossip::GossipSettings;
+pub use self::grpc::GrpcSettings;
 pub use self::http::{HttpSettings, HttpTimeouts, SocketAccess};
 pub use self::node_tls::NodeTls;
 pub use self::peers::PeerSettings;
@@ -114,6 +116,8 @@ pub struct Settings {
     pub log: LogSettings,
     /// Where HTTP is served in addition to the addresses, and by which rules.
     pub http: HttpSettings,
+    /// Where Envoy and gRPC programs get their configuration.
+    pub grpc: GrpcSettings,
     /// The web UI.
     pub ui: UiSettings,
     /// How the process behaves on its machine.
@@ -262,6 +266,7 @@ pub(super) fn resolve(
         sidecars: resolver.sidecars(),
         log,
         http,
+        grpc: resolver.grpc(),
         ui,
         process,
         failover,

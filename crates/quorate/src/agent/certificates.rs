@@ -68,16 +68,16 @@ impl Enrolled {
         self.enrolment.credential != Credential::AgentToken
     }
 
-    /// Renews the certificate for as long as the agent runs. `https` may be serving it.
-    pub(super) fn keep(self, node: &Handle, https: Option<Arc<quorate_http::tls::Tls>>) {
+    /// Renews the certificate for as long as the agent runs. HTTPS and gRPC may be serving it.
+    pub(super) fn keep(self, node: &Handle, served: Vec<Arc<quorate_http::tls::Tls>>) {
         let Self { enrolment, due, takes_token } = self;
         let renewed = node.clone();
         node.host().spawn(enrolment.keep(node.identities().clone(), due, move |grant| {
             if let Some(token) = grant.token.as_ref().filter(|_| takes_token) {
                 renewed.acl().tokens().set(AgentToken::Agent, &token.exposed);
             }
-            if let Some(Err(error)) = https.as_ref().map(|https| https.reread()) {
-                error!(%error, "certificate reload failed; HTTPS is still served with the previous certificate");
+            for error in served.iter().filter_map(|tls| tls.reread().err()) {
+                error!(%error, "certificate reload failed; clients are still served with the previous certificate");
             }
         }));
     }

@@ -116,6 +116,7 @@ impl Program {
                 Box::pin(async move { tokens.set(purpose, secret).await })
             })),
             migrations,
+            xds: None,
             logs: Some(log.followers),
         }
     }

@@ -33,6 +33,13 @@ fn part_of_checks() -> Option<usize> {
     current_limit().map(|limit| limit / CHECKS_PART)
 }
 
+/// How many connections xDS may have. Each takes a few kilobytes, and a host rarely has more than a hundred proxies.
+pub(super) fn share_of_xds() -> usize {
+    const CONNECTIONS_MAX: usize = 4_096;
+    const PART: usize = 16;
+    current_limit().map_or(CONNECTIONS_MAX, |limit| CONNECTIONS_MAX.min(limit / PART))
+}
+
 /// How many connections DNS may have, and how many pending queries to recursors.
 pub(super) fn share_of_dns() -> usize {
     dns_sockets_max(current_limit().unwrap_or(usize::MAX))

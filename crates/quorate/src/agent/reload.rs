@@ -78,6 +78,9 @@ impl Changeable {
         now.log.level = fresh.log.level;
         now.dns.zone = fresh.dns.zone;
         now.peers.tls = fresh.peers.tls;
+        if self.https {
+            now.grpc.tls = fresh.grpc.tls;
+        }
         if let Some((now, fresh)) = now.failover.as_mut().zip(fresh.failover) {
             now.api.rules = fresh.api.rules;
         }
@@ -119,6 +122,8 @@ pub(super) struct Parts {
     pub(super) watches: Watches,
     /// TLS for HTTPS, if enabled.
     pub(super) tls: Option<Arc<Tls>>,
+    /// TLS for gRPC, if that is served and has a certificate.
+    pub(super) grpc_tls: Option<Arc<Tls>>,
     /// TLS for connections between nodes.
     pub(super) node_tls: Arc<quorate_peer::Tls>,
     /// Consul's protocol on the server port, if that is served.
@@ -302,7 +307,10 @@ impl Reloader {
 
     fn changeable(&self, fresh: &Settings) -> Changeable {
         Changeable {
-            https: self.parts.tls.is_some() == fresh.http.tls.is_some(),
+            https: self.parts.tls.is_some() == fresh.http.tls.is_some()
+                && (!fresh.grpc.is_on()
+                    || !self.current.grpc.is_on()
+                    || self.current.grpc.tls.is_some() == fresh.grpc.tls.is_some()),
             sizes: proposal_bytes_max(&fresh.limits) <= self.proposal_bytes_max,
             failover: self.parts.failover.is_some() && fresh.failover.is_some(),
         }
@@ -324,11 +332,15 @@ impl Reloader {
         }
         self.parts.node_tls.replace(&between_nodes);
         // The others have changed by now, so this can't fail the reload any more.
-        let files = fresh.failover.as_ref().and_then(|failover| failover.api.tls.clone());
-        if let (Some(tls), Some(files)) = (self.parts.failover.as_ref().and_then(|api| api.tls.clone()), files)
-            && let Err(error) = on_own_thread(move || tls.replace(&files)).await?
-        {
-            warn!(%error, "certificate reload failed for the failover API");
+        let failover_tls = self.parts.failover.as_ref().and_then(|api| api.tls.clone());
+        let failover_files = fresh.failover.as_ref().and_then(|failover| failover.api.tls.clone());
+        let grpc = self.parts.grpc_tls.clone().zip(fresh.grpc.tls.clone());
+        for (name, served) in [("the failover API", failover_tls.zip(failover_files)), ("gRPC", grpc)] {
+            if let Some((tls, files)) = served
+                && let Err(error) = on_own_thread(move || tls.replace(&files)).await?
+            {
+                warn!(%error, "certificate reload failed for {name}");
+            }
         }
         Ok(())
     }
@@ -362,10 +374,11 @@ mod tests {
     #[test]
     fn each_key_that_is_reloaded_changes_the_settings() {
         const STARTED: &str = r#"
-            ports { https = 8501 } tls { https { cert_file = "a" key_file = "a" } } failover { database { user = "a" } }
+            ports { https = 8501 grpc_tls = 8503 } tls { grpc { cert_file = "a" key_file = "a" } }
+            tls { https { cert_file = "a" key_file = "a" } } failover { database { user = "a" } }
         "#;
         const FRESH: &str = r#"
-            ports { https = 8501 }
+            ports { https = 8501 grpc_tls = 8503 } tls { grpc { cert_file = "b" key_file = "b" } }
             tls { defaults { ca_file = "b" } https { cert_file = "b" key_file = "b" } internal_rpc { verify_outgoing = true } }
             domain = "b" alt_domain = "c" recursors = ["192.0.2.1"] dns_config { only_passing = true }
             check_output_max_size = 5 check_update_interval = "1s" discard_check_output = true

@@ -33,7 +33,7 @@ use super::terms::{http_settings, node_config, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{
-    Askers, banner, certificates, cluster, config_entries, data_directory, events, exposure, failover, files,
+    Askers, banner, certificates, cluster, config_entries, data_directory, events, exposure, failover, files, grpc,
     last_seen, lease, listening, local, measure, open_files, peers_file, preflight, reload, telemetry,
 };
 use crate::BUILD;
@@ -59,6 +59,7 @@ pub(super) struct Running {
     pub(super) is_self_sufficient: bool,
     check_thread: Arc<SideThread>,
     http_thread: Option<Arc<SideThread>>,
+    grpc: Option<grpc::Running>,
     failover: Option<failover::Running>,
     lease_thread: Option<Arc<SideThread>>,
     /// Its socket files and PID file, which are removed on drop.
@@ -122,9 +123,6 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let tokens = Tokens::load(&settings.acl, &host, &directory)?;
     let (node, cluster, consul) =
         start_node(settings, id, &directory, &host, &metrics, (&ports, node_tls.clone()), &tokens).await?;
-    if let Some(enrolled) = enrolled {
-        enrolled.keep(&node, tls.clone());
-    }
     host.spawn(config_entries::bootstrap(node.clone(), settings.entries.bootstrap.clone()));
     measure::register(&metrics, &node, tls.clone());
     log.count_losses(&metrics);
@@ -132,11 +130,18 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     quorate_base::panics::after_contained(move || panicked.increment());
     let check_thread = Arc::new(SideThread::new("checks"));
     let hooks = program.hooks(tokens.clone(), consul.migrations());
-    let local = local::start(settings, &host, &directory, adopted.as_ref(), &node, check_thread.clone(), hooks)?;
+    let mut local = local::start(settings, &host, &directory, adopted.as_ref(), &node, check_thread.clone(), hooks)?;
     let agent = local.agent.clone();
+    let grpc = grpc::start(settings, &node, &agent, &metrics);
+    local.hooks.xds = grpc.as_ref().map(|grpc| grpc.shown.clone());
+    let grpc_tls = grpc.as_ref().and_then(|grpc| grpc.tls.clone());
+    if let Some(enrolled) = enrolled {
+        enrolled.keep(&node, tls.iter().chain(&grpc_tls).cloned().collect());
+    }
     node.receive_events(Arc::new(events::Receiver::new(settings, &node, &agent)));
 
-    let fixed = http_settings(settings, id, file_limit);
+    let of_xds = grpc.as_ref().map_or(0, |_| open_files::share_of_xds() as u64);
+    let fixed = http_settings(settings, id, file_limit.map(|limit| limit.saturating_sub(of_xds)));
     let server = Server::with_agent(node.clone(), fixed, terms(settings), metrics.clone(), Some(local));
     let http_host = match &http_thread {
         Some(thread) => Host { tasks: thread.clone(), ..host.clone() },
@@ -148,7 +153,14 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let lease_thread = lease.map(|prepared| prepared.start(&node));
     let outcomes = Outcomes::new(&metrics);
     let failover_tls = failover_api.as_ref().and_then(|api| api.tls.as_ref());
-    let in_use = InUse { settings, node: &node, node_tls: &node_tls, https: tls.as_ref(), failover_api: failover_tls };
+    let in_use = InUse {
+        settings,
+        node: &node,
+        node_tls: &node_tls,
+        https: tls.as_ref(),
+        grpc: grpc_tls.as_ref(),
+        failover_api: failover_tls,
+    };
     let expiry = Expiry::watch(&host, &metrics, in_use, outcomes.accepted());
     let exposure = watch::Sender::new(exposure::of(settings, &node, &node_tls));
     let syncing = agent.clone();
@@ -176,6 +188,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         node: node.clone(),
         watches,
         tls,
+        grpc_tls,
         node_tls,
         consul,
         failover: failover_api,
@@ -193,6 +206,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         is_self_sufficient: ports.is_self_sufficient,
         check_thread,
         http_thread,
+        grpc,
         failover,
         lease_thread,
         _files: files,
@@ -207,6 +221,10 @@ impl Running {
         let drain = self.reloader.current().drain;
         let Parts { server, agent, consul, watches, .. } = &mut self.reloader.parts;
         agent.freeze_checks();
+        // Proxies go on with what they have, and see nothing of this agent's end.
+        if let Some(grpc) = &self.grpc {
+            grpc.thread.stop();
+        }
         consul.drain();
         self.node.hand_over().await;
         if let Some(failover) = &self.failover {

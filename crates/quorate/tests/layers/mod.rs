@@ -84,6 +84,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ),
     ("agent", &["api", "base", "grpc", "mesh", "node", "protocol", "state", "tls"]),
     ("dns", &["base", "node", "protocol", "state"]),
+    ("xds", &["agent", "base", "ca", "grpc", "mesh", "node", "protocol", "state"]),
     ("failover", &["base", "node", "protocol", "state", "topology"]),
     ("failover-http", &["api", "base", "failover", "node", "protocol", "tls", "topology"]),
     (
@@ -188,6 +189,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "state",
             "tls",
             "ui",
+            "xds",
         ],
     ),
     (

@@ -23,7 +23,7 @@ use tracing::field::display;
 use crate::catalog::Catalog;
 use crate::convert;
 use crate::definition::{CheckDefinition, ServiceDefinition, Source};
-use crate::envoy::NEEDS_ENVOY;
+use crate::envoy::UNSERVED;
 use crate::error::{AgentError, DefinitionError};
 use crate::machine::{Changed, Effect, Entries, Machine, Reason, TtlState};
 use crate::run::{Guard, Runner};
@@ -216,10 +216,10 @@ impl Agent {
         replace_checks: bool,
     ) -> Result<Vec<Receipt>, AgentError> {
         let id = definition.service.id.clone();
-        let for_envoy = definition.keys_for_envoy();
+        let unserved = definition.unserved_keys();
         let before = machine.entries();
         machine.register_service(now, definition, Source::Api, replace_checks)?;
-        self.log_service(&id, &before, &machine.entries(), &for_envoy);
+        self.log_service(&id, &before, &machine.entries(), &unserved);
         Ok(self.keep_service(body))
     }
 
@@ -368,7 +368,7 @@ impl Agent {
     }
 
     /// Logs a registration, unless it changed nothing: some clients register every few seconds.
-    fn log_service(&self, id: &str, before: &Entries, after: &Entries, for_envoy: &[String]) {
+    fn log_service(&self, id: &str, before: &Entries, after: &Entries, unserved: &[String]) {
         let registered = |entries: &Entries| {
             let service = entries.services.get(id)?.service.clone();
             let checks: Vec<_> = entries.checks_of(id).map(|entry| entry.definition.clone()).collect();
@@ -386,8 +386,8 @@ impl Agent {
             tracing::debug!(service = id, client, "Service registered again unchanged");
             return;
         }
-        for key in for_envoy {
-            tracing::warn!(service = id, "{key}: {NEEDS_ENVOY}");
+        for key in unserved {
+            tracing::warn!(service = id, "{key}: {UNSERVED}");
         }
     }
 

@@ -30,6 +30,6 @@ pub use agent::{Agent, Refused};
 pub use definition::{
     Alias, Check, CheckDefinition, Docker, Grpc, Http, ServiceDefinition, Sidecar, Source, Target, Thresholds, Tls,
 };
-pub use envoy::NEEDS_ENVOY;
+pub use envoy::{EnvoyStatus, UNSERVED};
 pub use error::{AgentError, DefinitionError};
 pub use settings::{CheckSettings, MeshSettings, Settings};

@@ -124,6 +124,15 @@ pub fn unknown_settings(config: &ServiceCaConfig) -> Vec<String> {
     given.into_iter().map(|(name, _)| name).filter(|name| api_name(name).is_none()).collect()
 }
 
+/// The names of the settings in a configuration file that differ from those of the stored CA.
+pub fn ignored_settings(initial: &ServiceCaConfig, stored: &ServiceCaConfig) -> Vec<String> {
+    let read = |config: &ServiceCaConfig| Given::read(&config.settings.exposed).map(|it| normalized(it.0));
+    let [initial, stored, defaults] =
+        [initial, stored, &initial_config(None, Map::new())].map(|config| read(config).unwrap_or_default());
+    let differs = |name: &str, value| stored.get(name) != Some(value) && defaults.get(name) != Some(value);
+    initial.iter().filter(|(name, value)| differs(name, *value)).map(|(name, _)| name.clone()).collect()
+}
+
 fn api_name(name: &str) -> Option<&'static str> {
     NAMES.iter().find(|(api, file)| name.eq_ignore_ascii_case(api) || name.eq_ignore_ascii_case(file)).map(|it| it.0)
 }

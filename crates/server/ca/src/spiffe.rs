@@ -30,7 +30,8 @@ pub(crate) fn of_ca(cluster_id: &str) -> String {
     format!("spiffe://{}", trust_domain(cluster_id))
 }
 
-pub(crate) fn of_service(cluster_id: &str, datacenter: &str, service: &str) -> String {
+/// The id of a service.
+pub fn of_service(cluster_id: &str, datacenter: &str, service: &str) -> String {
     let [datacenter, service] = [datacenter, service].map(|name| percent::encode(name.as_bytes(), SEGMENT));
     format!("{}/ns/default/dc/{datacenter}/svc/{service}", of_ca(cluster_id))
 }

@@ -127,7 +127,7 @@ pub(crate) fn jwt_providers(tree: &Value) -> Vec<&str> {
 }
 
 /// Whether a protocol has requests that can be routed.
-pub(crate) fn is_http(protocol: &str) -> bool {
+pub fn is_http(protocol: &str) -> bool {
     matches!(protocol, "http" | "http2" | "grpc")
 }
 

@@ -9,7 +9,7 @@
 //!
 //! **Invariant:** there is no task, socket, file, clock or randomness here. Times and ids are arguments.
 //!
-//! **Invariant:** an intention that only Envoy could enforce never allows a connection.
+//! **Invariant:** an intention that can't be enforced never allows a connection.
 
 pub mod archived;
 mod chain;
@@ -41,12 +41,13 @@ mod warnings;
 pub use chain::chain_options;
 pub use context::{Context, Error, Need};
 pub use defaults::{merge_defaults, resolve_defaults};
-pub use entry::{ENTRY_BYTES_MAX, Entry};
-pub use intentions::{Decision, Identity, Intention, IntentionId, Rules};
+pub use entry::{ENTRY_BYTES_MAX, Entry, is_http};
+pub use intentions::http::{Comparison, Condition, HttpRequest, Test};
+pub use intentions::{Decision, Identity, Intention, IntentionId, Rules, Verdict};
 pub use kinds::Kind;
 pub use permissions::read_need;
 pub use plan::{ConfigRequest, Plan, plan};
 pub use query::{ConfigQuery, Evaluated, Outcome};
-pub use tree::from_hcl;
+pub use tree::{Tree, from_hcl};
 pub use validate::validate;
 pub use warnings::warnings;

@@ -15,7 +15,7 @@ use crate::kinds::Kind;
 use crate::permissions::write_need;
 use crate::tree::Tree;
 use crate::validate::validate;
-use crate::warnings::warnings;
+use crate::warnings::{of_protocol, warnings};
 
 /// A write. Entries and intentions are in the API's JSON.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -132,7 +132,8 @@ fn put(state: &State, context: &Context<'_>, entry: &Entry, cas: Option<Index>) 
     for service in related_services(&entry.tree) {
         context.require(Need::new(Resource::Service, Access::Read, service))?;
     }
-    let done = Plan { is_done: true, warnings: warnings(entry), ..Plan::default() };
+    let warnings = warnings(entry).into_iter().chain(of_protocol(state, entry)).collect();
+    let done = Plan { is_done: true, warnings, ..Plan::default() };
     let body = entry.to_json();
     // As in Consul, this comes before the index is compared. So a check-and-set can be repeated.
     if old.is_some_and(|old| old.body == body) {

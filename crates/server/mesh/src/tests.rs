@@ -100,12 +100,20 @@ fn newer_kinds_are_validated_and_stored_with_a_warning() {
 }
 
 #[test]
-fn only_settings_for_envoy_get_a_warning() {
+fn only_settings_without_effect_get_a_warning() {
     let mut cluster = Cluster::default();
-    let plain = r#"name = "a" protocol = "tcp" upstream_config { defaults { connect_timeout_ms = 1 } }"#;
+    let plain = r#"name = "a" protocol = "http" upstream_config { defaults { connect_timeout_ms = 1 } }"#;
     assert_eq!(cluster.put("service-defaults", plain).unwrap(), "");
-    let mixed = r#"config { bind_address = "::" envoy_stats_tags = ["a=b"] } mode = "transparent""#;
-    assert!(cluster.put("proxy-defaults", mixed).unwrap().ends_with(": Mode, envoy_stats_tags"));
+    let mixed = r#"config { envoy_stats_tags = ["a=b"] } mode = "transparent" expose { checks = true }"#;
+    assert!(cluster.put("proxy-defaults", mixed).unwrap().ends_with("no effect: Expose.Checks, Mode"));
+}
+
+#[test]
+fn defaults_that_hide_the_global_protocol_get_a_warning() {
+    let mut cluster = Cluster::default();
+    assert_eq!(cluster.put("service-defaults", r#"name = "a""#).unwrap(), "");
+    cluster.put("proxy-defaults", HTTP).unwrap();
+    assert!(cluster.put("service-defaults", r#"name = "b""#).unwrap().contains("uses tcp instead of the http"));
 }
 
 #[test]
@@ -117,7 +125,7 @@ fn intentions_that_cannot_be_enforced_deny() {
         { name = "grouped" sameness_group = "g" action = "allow" },
         { name = "both" sameness_group = "g" action = "allow" }, { name = "both" action = "allow" },
         { name = "far" peer = "p" action = "allow" }]"#;
-    assert_eq!(cluster.put("service-intentions", sources).unwrap().matches("are denied").count(), 3);
+    assert_eq!(cluster.put("service-intentions", sources).unwrap().matches("are denied").count(), 2);
     assert_eq!(
         ["http", "grouped", "both", "far"].map(|it| cluster.allows("own", it, "db")),
         [false, false, true, true]

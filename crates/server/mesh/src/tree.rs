@@ -12,14 +12,23 @@ pub(crate) const WILDCARD: &str = "*";
 /// The only namespace, and the only partition.
 pub(crate) const DEFAULT: &str = "default";
 
-pub(crate) trait Tree {
+/// The fields of an object in the API's JSON.
+pub trait Tree {
+    /// A string.
     fn text(&self, name: &str) -> &str;
+    /// A string, or the default if that is empty.
     fn text_or<'a>(&'a self, name: &str, default: &'a str) -> &'a str;
+    /// A list of strings.
     fn texts(&self, name: &str) -> Vec<&str>;
+    /// An integer.
     fn int(&self, name: &str) -> i64;
+    /// A duration in Go's notation.
     fn duration(&self, name: &str) -> GoDuration;
+    /// A list.
     fn items(&self, name: &str) -> &[Value];
+    /// A list whose items can be changed.
     fn items_mut(&mut self, name: &str) -> &mut [Value];
+    /// All fields with their names.
     fn pairs(&self) -> Flatten<std::option::IntoIter<&Map<String, Value>>>;
     /// Whether a field is set. A record counts even if it is empty.
     fn has(&self, name: &str) -> bool;
@@ -29,6 +38,7 @@ pub(crate) trait Tree {
     fn set(&mut self, name: &str, value: Value);
     /// Sets a field unless it is set.
     fn fill(&mut self, name: &str, value: Value);
+    /// Removes a field, and returns it.
     fn unset(&mut self, name: &str) -> Value;
 }
 

@@ -1,20 +1,14 @@
 //! Says which parts of an entry are stored, but have no effect here.
 
+use quorate_state::State;
 use serde_json::Value;
 
 use crate::entry::Entry;
-use crate::kinds::Kind;
+use crate::intentions::http;
+use crate::kinds::{GLOBAL, Kind};
+use crate::lookup::read;
 use crate::tree::{Tree, is_blank};
 
-/// The settings that the built-in proxy reads.
-const PROXY_SETTINGS: [&str; 6] = [
-    "bind_address",
-    "bind_port",
-    "local_service_address",
-    "local_connect_timeout_ms",
-    "handshake_timeout_ms",
-    "telemetry",
-];
 /// A warning must fit into a header. So it lists only this many names, and this much of each.
 const NAMES_MAX: usize = 8;
 const NAME_CHARS_MAX: usize = 64;
@@ -24,60 +18,79 @@ pub fn warnings(entry: &Entry) -> Vec<String> {
     let unused = |reason: &str| vec![format!("it is stored, but has no effect: {reason}")];
     let texts = match entry.kind {
         Kind::Intentions => of_intentions(&entry.tree),
-        Kind::ServiceDefaults | Kind::ProxyDefaults | Kind::Mesh => {
-            let start = "these settings take effect only through Envoy, which Quorate does not configure";
-            listed(start, &envoy_settings(&entry.tree)).into_iter().collect()
-        }
-        Kind::Router | Kind::Splitter | Kind::Resolver => {
-            vec!["it changes the discovery chain, but not traffic: Quorate does not configure Envoy".into()]
-        }
-        Kind::JwtProvider => unused("Quorate does not configure Envoy"),
+        Kind::ServiceDefaults | Kind::ProxyDefaults | Kind::Mesh | Kind::Resolver => of_settings(&entry.tree),
+        Kind::Router | Kind::Splitter => Vec::new(),
+        Kind::JwtProvider => unused("Quorate does not verify JWTs in the mesh"),
         Kind::IngressGateway
         | Kind::TerminatingGateway
         | Kind::ApiGateway
         | Kind::HttpRoute
         | Kind::TcpRoute
         | Kind::InlineCertificate
-        | Kind::FileCertificate => unused("gateways need Envoy, which Quorate does not configure"),
+        | Kind::FileCertificate => unused("Quorate does not configure gateways"),
         Kind::ExportedServices | Kind::SamenessGroup => unused("Quorate has no cluster peering or partitions"),
         Kind::RequestLimit | Kind::RateLimit => unused("set limits.request_limits on the servers instead"),
     };
-    texts.iter().map(|text| format!("{}/{:.NAME_CHARS_MAX$}: {text}", entry.kind.word(), entry.name())).collect()
+    texts.iter().map(|text| about(entry, text)).collect()
+}
+
+/// A warning if `service-defaults` turns the global protocol back to TCP, by not naming one.
+pub(crate) fn of_protocol(state: &State, entry: &Entry) -> Option<String> {
+    if entry.kind != Kind::ServiceDefaults || entry.tree.has("Protocol") {
+        return None;
+    }
+    let global = read(state, Kind::ProxyDefaults, GLOBAL);
+    let protocol = global["Config"].text("protocol");
+    let text = format!("without Protocol, its discovery chain uses tcp instead of the {protocol} of proxy-defaults");
+    crate::is_http(protocol).then(|| about(entry, &text))
+}
+
+fn about(entry: &Entry, text: &str) -> String {
+    format!("{}/{:.NAME_CHARS_MAX$}: {text}", entry.kind.word(), entry.name())
 }
 
 fn of_intentions(tree: &Value) -> Vec<String> {
     let mut texts = Vec::new();
     if tree["JWT"].has("Providers") {
-        texts.push("only Envoy can verify JWTs, so these intentions deny all connections".into());
+        texts.push("Quorate does not verify JWTs, so these intentions deny all connections".into());
     }
-    for (field, start) in [
-        ("Permissions", "only Envoy can enforce HTTP permissions, so these sources are denied"),
-        ("SamenessGroup", "Quorate can't enforce sameness groups, so these sources are denied"),
-        ("Peer", "Quorate has no cluster peering, so these sources in peers are denied"),
-    ] {
-        let sources = tree.items("Sources").iter().filter(|source| source.has(field));
+    let mut add = |start: &str, applies: fn(&Value) -> bool| {
+        let sources = tree.items("Sources").iter().filter(|source| applies(source));
         texts.extend(listed(start, &sources.map(|source| source.text("Name")).collect::<Vec<_>>()));
-    }
+    };
+    add("Quorate does not verify JWTs, so the permissions that need one deny, for these sources", |source| {
+        source.items("Permissions").iter().any(|permission| permission["JWT"].has("Providers"))
+    });
+    add("Envoy would reject their permissions, so these sources are denied", |source| {
+        http::condition(source.items("Permissions"), false).is_err()
+    });
+    add("Quorate can't enforce sameness groups, so these sources are denied", |source| source.has("SamenessGroup"));
+    add("Quorate has no cluster peering, so these sources in peers are denied", |source| source.has("Peer"));
     texts
 }
 
-fn envoy_settings(tree: &Value) -> Vec<&str> {
-    let mut names = Vec::new();
-    for (name, value) in tree.pairs().filter(|(_, value)| !is_blank(value)) {
-        match name.as_str() {
-            "Kind" | "Name" | "Meta" | "LocalConnectTimeoutMs" | "ConnectTimeoutMs" => {}
-            "Protocol" | "protocol" if value == "tcp" => {}
-            "MutualTLSMode" if value == "strict" => {}
-            "Mode" if value == "direct" => {}
-            "Config" | "UpstreamConfig" | "Defaults" => names.extend(envoy_settings(value)),
-            "Overrides" => names.extend(tree.items(name).iter().flat_map(envoy_settings)),
-            name if PROXY_SETTINGS.contains(&name) => {}
-            name => names.push(name),
-        }
+fn of_settings(tree: &Value) -> Vec<String> {
+    let is_unserved = |name: &str, value: &Value| match name {
+        "Mode" => value == "transparent",
+        "MutualTLSMode" => value == "permissive",
+        "Expose" => value.has("Checks"),
+        "TransparentProxy"
+        | "Destination"
+        | "RateLimits"
+        | "EnvoyExtensions"
+        | "Peering"
+        | "PrioritizeByLocality"
+        | "FailoverPolicy"
+        | "ValidateClusters" => !is_blank(value),
+        _ => false,
+    };
+    let names = tree.pairs().filter(|(name, value)| is_unserved(name, value));
+    let names = Vec::from_iter(names.map(|(name, _)| if name == "Expose" { "Expose.Checks" } else { name }));
+    let mut texts = Vec::from_iter(listed("these settings are stored, but have no effect", &names));
+    if tree.items("EnvoyExtensions").iter().any(|extension| extension.has("Required")) {
+        texts.push("an extension is required, so its Envoy sidecars deny all connections".into());
     }
-    names.sort_unstable();
-    names.dedup();
-    names
+    texts
 }
 
 fn listed(start: &str, names: &[&str]) -> Option<String> {

@@ -144,6 +144,7 @@ static HELP: &[(&str, &str)] = &[
     ("consul.txn.apply", "Time of a transaction that writes in ms."),
     ("consul.txn.read", "Time of a transaction that only reads in ms."),
     ("consul.version", "1; the label is the version of Consul whose API is served."),
+    ("consul.xds.server.streams", "Envoys that are connected to this agent."),
     ("process_cpu_seconds_total", "Processor time of the process in seconds."),
     ("process_max_fds", "The most files that the process may have open; -1 for no limit."),
     ("process_open_fds", "Files and connections that the process has open."),
@@ -226,6 +227,7 @@ static HELP: &[(&str, &str)] = &[
     ("quorate.requests.panicked", "Requests that hit a bug, and got an internal error."),
     ("quorate.snapshot.bytes", "Size of the newest snapshot in bytes."),
     ("quorate.watches.parked", "Watches waiting for a state change."),
+    ("quorate.xds.troubled", "Those of this agent's Envoys that have rejected or lack a part of their configuration."),
 ];
 
 #[cfg(test)]

@@ -55,11 +55,12 @@ pub(crate) fn kind_of(name: &str) -> Option<Kind> {
         | "wan" => Kind::Setting,
         "access" | "acquire" | "address" | "authmethod" | "below" | "by" | "cluster" | "comment" | "compile-dc"
         | "dc" | "depth" | "destination" | "filter" | "format" | "hash" | "id" | "ignore" | "join" | "kind"
-        | "loglevel" | "near" | "node" | "note" | "ns" | "owner" | "partition" | "peer" | "plan" | "policy" | "q"
-        | "reason" | "release" | "resource" | "role" | "sameness-group" | "segment" | "separator" | "seperator"
-        | "server" | "servicename" | "source" | "successor" => Kind::Text,
+        | "loglevel" | "method" | "near" | "node" | "note" | "ns" | "owner" | "partition" | "path" | "peer"
+        | "plan" | "policy" | "q" | "reason" | "release" | "resource" | "role" | "sameness-group" | "segment"
+        | "separator" | "seperator" | "server" | "servicename" | "source" | "successor" => Kind::Text,
         "name" | "node-meta" | "prefix" | "service" | "source-type" | "tag" => Kind::Texts,
         "accessor" => Kind::Accessor,
+        "header" => Kind::Secret,
         // An OIDC provider sends the last two to the web UI.
         "token" | "code" | "state" => Kind::Secret,
         _ => return None,

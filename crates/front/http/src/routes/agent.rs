@@ -9,6 +9,7 @@ use quorate_protocol::PoolMember;
 use serde_json::json;
 
 use super::agent_stats::{Texts, stats};
+use super::envoys;
 use super::pool::{member_named, statistics, view};
 use crate::call::Call;
 use crate::reply::{Outcome, Refused};
@@ -40,7 +41,16 @@ pub(super) async fn agent_self(call: Call) -> Result<Outcome, Refused> {
         stats: stats(&call, &pool, member.as_ref()).await?,
         meta: own_meta(&call),
     };
-    Ok(Outcome::Ready(call.json(&answer)))
+    Ok(Outcome::Ready(call.json(&WithXds { agent: answer, xds: envoys::support(&call) })))
+}
+
+/// The API's struct is public and exhaustive, so it can't get a field.
+#[derive(serde::Serialize)]
+struct WithXds<'a> {
+    #[serde(flatten)]
+    agent: api::AgentSelf<'a>,
+    #[serde(rename = "xDS", skip_serializing_if = "Option::is_none")]
+    xds: Option<serde_json::Value>,
 }
 
 /// The metadata of this node, as registered in the catalog.
@@ -80,7 +90,8 @@ fn debug_config(
         ("TxnMaxReqLen", json!(terms.limits.txn_body_bytes_max)),
         ("Version", json!(settings.consul_version)),
     ];
-    terms.debug_config.clone().into_iter().chain(entries).map(|(name, value)| (name.into(), value)).collect()
+    let all = terms.debug_config.clone().into_iter().chain(entries).chain(envoys::ports(call));
+    all.map(|(name, value)| (name.into(), value)).collect()
 }
 
 pub(super) async fn version(call: Call) -> Result<Outcome, Refused> {

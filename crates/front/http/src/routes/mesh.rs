@@ -27,7 +27,7 @@ pub(super) async fn is_enabled(call: &Call) -> bool {
 
 pub(super) async fn virtual_ip(call: Call) -> Result<Outcome, Refused> {
     Err(Refused::internal(match is_enabled(&call).await {
-        true => "Quorate does not serve virtual IPs: they need Envoy",
+        true => "Quorate does not serve virtual IPs",
         false => "Quorate does not serve the service mesh: Connect must be enabled in order to use this endpoint",
     }))
 }

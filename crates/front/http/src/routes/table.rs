@@ -13,7 +13,7 @@ use super::acl::{login, own, read, write};
 use super::mesh::{self, NO_PEERING};
 use super::{
     Verb, agent, agent_checks, agent_control, agent_health, agent_host, agent_metrics, agent_services, changes,
-    datacenters, doctor, explain_dns, grid, inspect, migration, openapi,
+    datacenters, doctor, envoys, explain_connection, explain_dns, grid, inspect, migration, openapi,
 };
 use super::{
     authorize, autopilot, ca, catalog, config, coordinate, event, health, intentions, keyring, kv, pool, query, raft,
@@ -56,6 +56,7 @@ pub(super) fn is_about_acls(pattern: &str) -> bool {
 }
 
 const SERVED: &[Entry] = &[
+    ("/v1/agent/envoys", &[get(Own(Agent, Read), run!(envoys::list))]),
     ("/v1/agent/members", &[get(Sees(Node), run!(pool::members))]),
     ("/v1/agent/metrics", &[get(Own(Agent, Read), run!(agent_metrics::metrics))]),
     ("/v1/agent/self", &[get(Own(Agent, Read), run!(agent::agent_self))]),
@@ -166,6 +167,7 @@ const SERVED: &[Entry] = &[
 /// Our own, for the web UI and other programs.
 const FOR_UI: &[Entry] = &[
     ("/v1/changes", &[get(Sees(Key), run!(changes::get))]),
+    ("/v1/explain/connection", &[get(To(Service, Read), run!(explain_connection::explain))]),
     ("/v1/explain/dns/", &[get(Sees(Service), run!(explain_dns::explain))]),
     ("/v1/grid/", &[get(To(Key, Read), run!(grid::get)), put(To(Key, Write), run!(grid::put))]),
     ("/v1/grids", &[get(Sees(Key), run!(grid::list))]),

@@ -57,6 +57,11 @@ impl HttpFlags {
         client(self, None).await
     }
 
+    /// The token and the TLS settings that the flags and the environment name.
+    pub(super) fn credentials(&self) -> Result<(String, TlsSettings), String> {
+        resolve(self, None, input::variable).map(|(_, settings, tls)| (settings.token, tls))
+    }
+
     /// The options for a read.
     pub(super) fn query(&self) -> Query {
         let consistency = if self.stale.unwrap_or(false) { Consistency::Stale } else { Consistency::Default };

@@ -1,4 +1,4 @@
-//! `explain`: why an instance is not in DNS, and why a token may or may not do something.
+//! `explain`: why an instance is not in DNS, why a service can't reach another, and why a token may or may not do something.
 
 use quorate_base::printable;
 use serde::Deserialize;
@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::connect::get;
 use super::output::{Failure, print, print_block, print_raw, require, table};
 use crate::exit;
-use crate::flags::{ExplainAclFlags, ExplainCommand, ExplainFlags};
+use crate::flags::{ExplainAclFlags, ExplainCommand, ExplainConnectionFlags, ExplainFlags};
 
 const FAILED: &str = "Error getting the explanation";
 
@@ -47,11 +47,44 @@ struct Rule {
     decides: bool,
 }
 
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Connection {
+    problems: usize,
+    steps: Vec<Step>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Step {
+    problem: bool,
+    text: String,
+}
+
 pub(super) async fn run(command: ExplainCommand) -> Result<(), Failure> {
     match command {
         ExplainCommand::Acl(flags) => acl(&flags).await,
+        ExplainCommand::Connection(flags) => connection(&flags).await,
         ExplainCommand::Dns(flags) => dns(&flags).await,
     }
+}
+
+async fn connection(
+    ExplainConnectionFlags { path, method, header, rest }: &ExplainConnectionFlags,
+) -> Result<(), Failure> {
+    let [source, destination] = &rest.arguments[..] else {
+        return Err(Failure::new("Expected SOURCE DESTINATION, after the flags"));
+    };
+    let mut parameters = vec![("source", source.as_str()), ("destination", destination)];
+    parameters.extend(path.as_deref().map(|path| ("path", path)));
+    parameters.extend(method.as_deref().map(|method| ("method", method)));
+    parameters.extend(header.iter().map(|line| ("header", line.as_str())));
+    let answer = explain(rest, "/v1/explain/connection", &parameters, print_connection).await?;
+    if answer.problems == 0 { Ok(()) } else { Err(Failure::silent(exit::CONNECTION_HINDERED)) }
+}
+
+fn print_connection(Connection { steps, .. }: &Connection) -> Result<(), Failure> {
+    steps.iter().try_for_each(|step| print(format!("{:9}{}", if step.problem { "PROBLEM" } else { "" }, step.text)))
 }
 
 async fn dns(flags: &ExplainFlags) -> Result<(), Failure> {

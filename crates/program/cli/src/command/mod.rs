@@ -12,6 +12,7 @@ mod datacenters;
 mod debug;
 mod demo;
 mod doctor;
+mod envoy;
 mod event;
 mod exec;
 mod explain;
@@ -88,6 +89,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Completion(flags) => completion::completion(&flags),
         Command::Config(command) => config::run(command).await,
         Command::Connect(ConnectCommand::Ca(command)) => connect_ca::run(*command).await,
+        Command::Connect(ConnectCommand::Envoy(flags)) => Box::pin(envoy::run(&flags)).await,
         Command::Connect(ConnectCommand::Proxy(flags)) => Box::pin(proxy::run(*flags, agent)).await,
         Command::Debug(flags) => debug::debug(flags).await,
         Command::Demo(flags) => demo::demo(flags).await,

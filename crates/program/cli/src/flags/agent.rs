@@ -42,7 +42,7 @@ const TABLE: &[Row] = &[
     ("enable-local-script-checks", "enable_local_script_checks", "Allow script checks in configuration files"),
     ("enable-script-checks", "enable_script_checks", "Allow script checks in configuration files and over the HTTP API"),
     ("encrypt", "encrypt", "The key that encrypts gossip, as quorate keygen prints it"),
-    ("grpc-port", "ports.grpc", ""),
+    ("grpc-port", "ports.grpc", "The port on which Envoy gets its configuration; default none, or 8502 with -dev."),
     ("http-port", "ports.http", "The HTTP port; default 8500, -1 to disable"),
     ("https-port", "ports.https", "The HTTPS port; default none"),
     ("join", "start_join", "A member to join, HOST[:PORT]; may be repeated. If none can be reached at the start, the agent stops"),

@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 
-use super::{ConnectCaCommand, ProxyFlags};
+use super::{ConnectCaCommand, EnvoyFlags, ProxyFlags};
 
 /// What to do with service identities.
 #[derive(Debug, Subcommand)]
@@ -10,6 +10,12 @@ pub(crate) enum ConnectCommand {
     /// Shows and changes the CA that issues certificates to services.
     #[command(subcommand, after_help = "Example: quorate connect ca get-config")]
     Ca(Box<ConnectCaCommand>),
+    /// Runs Envoy as a sidecar. Its token needs service:write on that service, and must be able to read its upstreams.
+    #[command(after_help = "Examples: quorate connect envoy -sidecar-for=web\n          \
+        quorate connect envoy -sidecar-for=db -admin-bind=localhost:19001 -- --log-level debug\n          \
+        quorate connect envoy -proxy-id=web-sidecar-proxy -bootstrap >envoy.json")]
+    #[command(override_usage = "quorate connect envoy [OPTIONS] [-- ENVOY_OPTIONS]")]
+    Envoy(Box<EnvoyFlags>),
     /// Runs a proxy that gives a TCP service mutual TLS. Its token needs service:write on that service.
     #[command(after_help = "Examples: quorate connect proxy -sidecar-for=web\n          \
         quorate connect proxy -service=web -upstream=db:9191\n          \

@@ -14,6 +14,11 @@ pub(crate) enum ExplainCommand {
     )]
     #[command(override_usage = "quorate explain acl [OPTIONS] ACCESS RESOURCE [NAME]")]
     Acl(ExplainAclFlags),
+    /// Says why one service can't reach another through the mesh.
+    #[command(after_help = "Examples: quorate explain connection web db\n          \
+        quorate explain connection -method=POST -path=/admin web api")]
+    #[command(override_usage = "quorate explain connection [OPTIONS] SOURCE DESTINATION")]
+    Connection(ExplainConnectionFlags),
     /// Says which instances of a service are not in DNS, and why.
     #[command(after_help = "Example: quorate explain dns web")]
     #[command(override_usage = "quorate explain dns [OPTIONS] SERVICE")]
@@ -25,6 +30,21 @@ pub(crate) struct ExplainAclFlags {
     /// The token to explain, which needs acl:read; default your own.
     #[arg(long, value_name = "ID")]
     pub(crate) accessor_id: Option<String>,
+    #[command(flatten)]
+    pub(crate) rest: ExplainFlags,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ExplainConnectionFlags {
+    /// Judge an HTTP request with this path.
+    #[arg(long)]
+    pub(crate) path: Option<String>,
+    /// Its method; default GET.
+    #[arg(long)]
+    pub(crate) method: Option<String>,
+    /// One of its headers; may be repeated.
+    #[arg(long, value_name = "NAME: VALUE")]
+    pub(crate) header: Vec<String>,
     #[command(flatten)]
     pub(crate) rest: ExplainFlags,
 }

@@ -37,10 +37,7 @@ impl Misuse {
 }
 
 /// Commands of Consul that Quorate leaves out.
-const MISSING_COMMANDS: &[&str] = &["peering"];
-
-/// Commands of Consul that work only with Envoy.
-const ENVOY_COMMANDS: &[&str] = &["connect envoy", "connect expose", "connect redirect-traffic", "troubleshoot"];
+const MISSING_COMMANDS: &[&str] = &["connect expose", "connect redirect-traffic", "peering", "troubleshoot"];
 
 /// A command line for clap.
 pub(super) struct Rewritten {
@@ -163,12 +160,6 @@ impl<'a> Rewriter<'a> {
         }
         let Some(command) = self.command.find_subcommand(word.as_ref()) else {
             let line = [&self.words[..], &[word.to_string()]].concat().join(" ");
-            if ENVOY_COMMANDS.contains(&line.as_str()) {
-                return Err(Misuse::RuleError(format!(
-                    "\"quorate {line}\" is not supported: there is no xDS for Envoy, no gateway and no transparent \
-                     proxy. For a TCP sidecar, use \"quorate connect proxy\"."
-                )));
-            }
             return Err(match MISSING_COMMANDS.contains(&line.as_str()) {
                 true => Misuse::RuleError(format!("\"quorate {line}\" is not supported")),
                 false => self.unknown_command(&word),
@@ -232,7 +223,7 @@ impl<'a> Rewriter<'a> {
 
     /// The first of the command's flags among its arguments, unless those are a different program's command line.
     fn first_flag_among(&self, arguments: &[OsString]) -> Option<String> {
-        if matches!(self.command.get_name(), "exec" | "lock" | "watch") {
+        if matches!(self.command.get_name(), "envoy" | "exec" | "lock" | "watch") {
             return None;
         }
         let mut typed = arguments.iter().filter_map(|argument| flag(argument).ok()?).map(|flag| flag.name);

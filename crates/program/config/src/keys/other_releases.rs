@@ -10,7 +10,7 @@ pub(super) static KEYS: &[Key] = &[
     // Later ones.
     key("acl.tokens.config_file_service_registration", Text, Served),
     key("acl.tokens.dns", Text, Served),
-    key("addresses.grpc_tls", Text, WarnedThat(GRPC)),
+    key("addresses.grpc_tls", Text, Served),
     key("audit.rpc_enabled", Bool, NoEffectIf("false", "only HTTP requests are audited")),
     key("cloud", AnyObject, WarnedThat("HashiCorp's cloud service is not supported")),
     key("default_intention_policy", Text, Served),
@@ -30,7 +30,7 @@ pub(super) static KEYS: &[Key] = &[
     key("performance.enable_xds_load_balancing", Bool, NoEffectIf("false", MESH)),
     key("performance.grpc_keepalive_interval", Duration, WarnedThat(GRPC)),
     key("performance.grpc_keepalive_timeout", Duration, WarnedThat(GRPC)),
-    key("ports.grpc_tls", Int, NoEffectIf("-1", GRPC)),
+    key("ports.grpc_tls", Int, Served),
     key("raft_logstore.backend", Text, WarnedThat(LOG)),
     key("raft_logstore.boltdb.no_freelist_sync", Bool, WarnedThat(LOG)),
     key("raft_logstore.disable_log_cache", Bool, WarnedThat(LOG)),

@@ -48,6 +48,7 @@ pub const RELOADED: &[&str] = &[
     "skip_leave_on_interrupt",
     "telemetry.",
     "tls.defaults.",
+    "tls.grpc.",
     "tls.https.",
     "tls.internal_rpc.",
     "ui_config.dashboard_url_templates",

@@ -1,9 +1,8 @@
-//! TLS, for HTTPS and between nodes, and certificates from the servers. There is no gRPC, so nothing is exposed by
-//! ignoring its TLS settings.
+//! TLS, for HTTPS, for gRPC and between nodes, and certificates from the servers.
 
 use super::Kind::{Bool, List, Text, TextMap};
 use super::Treatment::{NoEffectIf, Refused, Renamed, Served, WarnedThat};
-use super::{GRPC, Key, key};
+use super::{Key, key};
 
 const AUTO_CERT: &str = "an agent uses a certificate from the servers wherever it has no cert_file";
 const REUSE: &str = "an intro token can be used until it expires, as in Consul";
@@ -51,15 +50,15 @@ pub(super) static KEYS: &[Key] = &[
     key("tls.defaults.verify_incoming", Bool, Served),
     key("tls.defaults.verify_outgoing", Bool, Served),
     key("tls.defaults.verify_server_hostname", Bool, Served),
-    key("tls.grpc.ca_file", Text, WarnedThat(GRPC)),
-    key("tls.grpc.ca_path", Text, WarnedThat(GRPC)),
-    key("tls.grpc.cert_file", Text, WarnedThat(GRPC)),
-    key("tls.grpc.key_file", Text, WarnedThat(GRPC)),
-    key("tls.grpc.tls_cipher_suites", Text, WarnedThat(GRPC)),
-    key("tls.grpc.tls_min_version", Text, WarnedThat(GRPC)),
-    key("tls.grpc.use_auto_cert", Bool, NoEffectIf("false", GRPC)),
-    key("tls.grpc.verify_incoming", Bool, NoEffectIf("false", GRPC)),
-    key("tls.grpc.verify_outgoing", Bool, NoEffectIf("false", GRPC)),
+    key("tls.grpc.ca_file", Text, Served),
+    key("tls.grpc.ca_path", Text, Served),
+    key("tls.grpc.cert_file", Text, Served),
+    key("tls.grpc.key_file", Text, Served),
+    key("tls.grpc.tls_cipher_suites", Text, Served),
+    key("tls.grpc.tls_min_version", Text, Served),
+    key("tls.grpc.use_auto_cert", Bool, Served),
+    key("tls.grpc.verify_incoming", Bool, Served),
+    key("tls.grpc.verify_outgoing", Bool, NoEffectIf("false", "an agent makes no gRPC calls to other nodes")),
     key("tls.grpc.verify_server_hostname", Bool, Refused(BETWEEN_NODES)),
     key("tls.https.ca_file", Text, Served),
     key("tls.https.ca_path", Text, Served),

@@ -92,7 +92,7 @@ impl Resolver<'_> {
     }
 
     pub(super) fn http_settings(&self, sockets: Vec<PathBuf>) -> HttpSettings {
-        let tls = self.https_files();
+        let tls = self.server_files("tls.https");
         let https = self.https(tls.is_some());
         HttpSettings {
             sockets,

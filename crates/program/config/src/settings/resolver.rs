@@ -80,6 +80,15 @@ impl<'a> Resolver<'a> {
         }
     }
 
+    /// What `read` returns, unless it finds errors. Those become warnings that end with the consequence.
+    pub(super) fn or_warn<T>(&self, consequence: &str, read: impl FnOnce() -> T) -> Option<T> {
+        let before = self.findings.borrow().errors.len();
+        let value = read();
+        let errors = self.findings.borrow_mut().errors.split_off(before);
+        errors.iter().for_each(|error| self.add_warning(error.followed_by(consequence)));
+        errors.is_empty().then_some(value)
+    }
+
     /// Notes a warning about the value of a key.
     pub(super) fn warn(&self, path: &str, problem: impl Display) {
         self.add_warning(self.finding(path, problem));

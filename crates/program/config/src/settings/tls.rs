@@ -1,4 +1,4 @@
-//! What the configuration says about TLS on one interface: `tls.https` or `tls.internal_rpc`, falling back to
+//! What the configuration says about TLS on one interface: `tls.https`, `tls.grpc` or `tls.internal_rpc`, falling back to
 //! `tls.defaults`.
 
 use std::path::{Path, PathBuf};
@@ -31,10 +31,10 @@ impl<'a> Resolver<'a> {
         TlsGroup { resolver: self, name }
     }
 
-    /// The certificates and rules of HTTPS; none without a certificate. One from the servers is used if none is
+    /// The certificates and rules of HTTPS or gRPC; none without a certificate. One from the servers is used if none is
     /// configured.
-    pub(super) fn https_files(&self) -> Option<TlsFiles> {
-        let group = self.tls("tls.https");
+    pub(super) fn server_files(&self, group: &'static str) -> Option<TlsFiles> {
+        let group = self.tls(group);
         // Checked even without a certificate, or the errors would only surface once one is added.
         let version_min = group.version();
         let cipher_suites = group.cipher_suites();

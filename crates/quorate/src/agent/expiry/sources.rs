@@ -71,6 +71,7 @@ pub(in crate::agent) struct InUse<'a> {
     pub(in crate::agent) node: &'a Handle,
     pub(in crate::agent) node_tls: &'a Arc<quorate_peer::Tls>,
     pub(in crate::agent) https: Option<&'a Arc<Tls>>,
+    pub(in crate::agent) grpc: Option<&'a Arc<Tls>>,
     pub(in crate::agent) failover_api: Option<&'a Arc<Tls>>,
 }
 
@@ -78,6 +79,7 @@ impl InUse<'_> {
     pub(super) fn sources(self) -> Vec<Source> {
         let mut sources = Vec::from(between_nodes(self.node_tls));
         sources.extend(self.https.into_iter().flat_map(|tls| served(tls, "https", "https_ca")));
+        sources.extend(self.grpc.into_iter().flat_map(|tls| served(tls, "grpc", "grpc_ca")));
         sources.extend(self.failover_api.into_iter().flat_map(|tls| served(tls, "failover_api", "failover_api_ca")));
         sources.extend(of_cluster(self.node));
         sources.push(for_auth_methods(self.node.clone()));

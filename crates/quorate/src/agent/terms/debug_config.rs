@@ -179,12 +179,7 @@ fn process(Settings { checks, connect, process, log, limits, .. }: &Settings) ->
 
 /// What Quorate doesn't have, as a Consul reports it that has it switched off.
 fn unserved() -> Entries {
-    vec![
-        ("GRPCAddrs", json!([])),
-        ("GRPCPort", json!(NO_PORT)),
-        ("PeeringEnabled", json!(false)),
-        ("SegmentName", json!("")),
-    ]
+    vec![("PeeringEnabled", json!(false)), ("SegmentName", json!(""))]
 }
 
 fn urls(scheme: &'static str, addresses: &[SocketAddr]) -> impl Iterator<Item = String> {

@@ -2,6 +2,7 @@
 
 mod edit;
 mod find;
+pub(crate) mod http;
 mod identity;
 mod rules;
 
@@ -11,4 +12,4 @@ pub use find::IntentionId;
 pub(crate) use find::{OTHER_FIELDS, SOURCE_FIELDS, all, find, from_source, to_destination};
 pub use identity::Identity;
 pub(crate) use rules::rules;
-pub use rules::{Decision, Rules};
+pub use rules::{Decision, Rules, Verdict};

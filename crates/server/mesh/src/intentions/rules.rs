@@ -7,6 +7,7 @@ use quorate_state::State;
 use serde_json::{Value, json};
 
 use super::find::entries_for;
+use super::http::{self, Condition};
 use super::identity::Identity;
 use crate::context::Context;
 use crate::tree::{self, DEFAULT, Tree, WILDCARD};
@@ -20,12 +21,27 @@ pub struct Decision {
     pub reason: String,
 }
 
+/// What a proxy that reads HTTP does with the requests of a source.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// It allows all.
+    Allow,
+    /// It denies all.
+    Deny,
+    /// It allows those for which this holds.
+    AllowIf(Condition),
+    /// It denies all, because their permissions can't be enforced for this reason.
+    Unenforceable(String),
+}
+
 /// The decisions about all connections to one service.
 #[derive(Debug)]
 pub struct Rules {
     trust_domain: String,
     /// By source. Precedence is already applied, so a source's own decision beats the wildcard's.
     local: BTreeMap<String, Decision>,
+    /// The permissions of those sources that have some. Their connections are denied unless a proxy reads HTTP.
+    permissions: BTreeMap<String, Vec<Value>>,
     /// The decisions for sources in peers, by source. They are all denials.
     peers: BTreeMap<String, Decision>,
     default: Decision,
@@ -41,7 +57,16 @@ impl Rules {
         let read = |it: &Value| Decision { is_allowed: it["Allowed"] == true, reason: it.text("Reason").into() };
         let table = |name: &str| rules[name].pairs().map(|(source, it)| (source.clone(), read(it))).collect();
         let trust_domain = rules.text("TrustDomain").into();
-        Self { trust_domain, local: table("Local"), peers: table("Peers"), default: read(&rules["Default"]) }
+        let with_permissions = rules["Local"].pairs().filter(|(_, it)| it.has("Permissions"));
+        let permissions =
+            with_permissions.map(|(source, it)| (source.clone(), it.items("Permissions").into())).collect();
+        Self {
+            trust_domain,
+            local: table("Local"),
+            permissions,
+            peers: table("Peers"),
+            default: read(&rules["Default"]),
+        }
     }
 
     /// Decides about a client whose certificate was verified.
@@ -60,8 +85,35 @@ impl Rules {
         }
     }
 
-    pub(crate) fn for_service(&self, source: &str) -> &Decision {
+    /// Decides about a connection from a service of this cluster.
+    pub fn for_service(&self, source: &str) -> &Decision {
         matching(&self.local, source).unwrap_or(&self.default)
+    }
+
+    /// Decides about the requests of such a service. `*` stands for all that no intention names.
+    pub fn for_requests(&self, source: &str) -> Verdict {
+        let name = if self.local.contains_key(source) { source } else { WILDCARD };
+        match self.permissions.get(name).map(|it| http::condition(it, self.default.is_allowed)) {
+            Some(Ok(condition)) => Verdict::AllowIf(condition),
+            Some(Err(reason)) => Verdict::Unenforceable(reason),
+            None if self.for_service(source).is_allowed => Verdict::Allow,
+            None => Verdict::Deny,
+        }
+    }
+
+    /// The services that have an intention of their own.
+    pub fn named_sources(&self) -> impl Iterator<Item = &str> {
+        self.local.keys().map(String::as_str).filter(|name| *name != WILDCARD)
+    }
+
+    /// The services that are denied unless they are in this cluster's trust domain; `*` stands for all.
+    pub fn denied_in_peers(&self) -> impl Iterator<Item = &str> {
+        self.peers.keys().map(String::as_str)
+    }
+
+    /// This cluster's trust domain.
+    pub fn trust_domain(&self) -> &str {
+        &self.trust_domain
     }
 }
 
@@ -76,7 +128,7 @@ pub(crate) fn rules(state: &State, context: &Context<'_>, destination: &str) -> 
     for entry in entries_for(state, destination) {
         let mut tree = tree::stored(&entry.body);
         if tree["JWT"].has("Providers") {
-            let reason = format!("The intentions of {:?} require a JWT, which only Envoy can verify", entry.name);
+            let reason = format!("The intentions of {:?} require a JWT, which Quorate does not verify", entry.name);
             local.fill(WILDCARD, decision(false, &reason));
         }
         tree.items_mut("Sources")
@@ -86,7 +138,11 @@ pub(crate) fn rules(state: &State, context: &Context<'_>, destination: &str) -> 
         for source in tree.items("Sources").iter().filter(|source| may_allow || source.text("Action") != "allow") {
             let table = if source.has("Peer") { &mut peers } else { &mut local };
             if !table.has(WILDCARD) {
-                table.fill(source.text("Name"), by_intention(source, &entry.name));
+                let mut decision = by_intention(source, &entry.name);
+                if may_allow && source.count(&["Peer", "SamenessGroup"]) == 0 {
+                    decision.fill("Permissions", source["Permissions"].clone());
+                }
+                table.fill(source.text("Name"), decision);
             }
         }
     }

@@ -32,6 +32,10 @@ impl Duty for ServiceIssuer {
             while self.store.published().format() < FORMAT_OF_MESH {
                 sleep((began.elapsed() / 8).clamp(Duration::from_millis(1), RETRY_MAX)).await;
             }
+            let settings = quorate_ca::ignored_settings(&self.initial, &self.current().config);
+            if !settings.is_empty() {
+                warn!(?settings, "connect.ca_config is ignored once the CA exists; use quorate connect ca set-config");
+            }
             // A new server needs a moment to find the primary.
             let mut retry = RETRY_MIN;
             let mut quiet_until = Instant::now() + CREATION_WAIT;

@@ -118,12 +118,15 @@ impl Plan {
         self.drop_in = Some(comment + &commands.replacing(is_consul, quorate));
 
         let has_grpc = ["GRPCPort", "GRPCTLSPort"].iter().any(|port| now.agent["DebugConfig"][port].as_i64() > Some(0));
-        let proxies = now.services.iter().filter(|(_, service)| has_grpc && !text(&service["Kind"]).is_empty());
+        let proxies = now.services.iter().filter(|(_, service)| has_grpc && is_unserved(service));
         let proxies = Vec::from_iter(proxies.map(|(id, _)| format!("{id:?}")));
         if !proxies.is_empty() {
             self.lose(
                 "envoy",
-                format!("the configuration of these proxies, if they are Envoys: {}", proxies.join(", ")),
+                format!(
+                    "all or part of the configuration of these gateways and proxies, if they are Envoys: {}",
+                    proxies.join(", ")
+                ),
             );
         }
         Ok(())
@@ -212,4 +215,17 @@ fn capabilities(program: &Path) -> Option<Vec<u8>> {
     let mut bytes = [0; 64];
     let length = rustix::fs::getxattr(program, "security.capability", &mut bytes).ok()?;
     Some(bytes[..length].to_vec())
+}
+
+/// Whether an Envoy with this registration needs more than Quorate's sidecars get.
+fn is_unserved(service: &serde_json::Value) -> bool {
+    use quorate_mesh::Tree as _;
+    let proxy = &service["Proxy"];
+    !matches!(service.text("Kind"), "" | "connect-proxy")
+        || proxy.text("Mode") == "transparent"
+        || proxy.text("MutualTLSMode") == "permissive"
+        || proxy.has("EnvoyExtensions")
+        || proxy["Expose"].has("Checks")
+        || proxy["Config"].has("envoy_bootstrap_json_tpl")
+        || proxy.items("Upstreams").iter().any(|upstream| upstream.has("DestinationPeer"))
 }

@@ -21,7 +21,10 @@ pub(super) fn topic() -> Topic {
 
 fn inspection() -> Vec<Operation> {
     vec![
-        get("/v1/agent/self", "read_agent", "Describe the agent").answers(answer::<AgentSelf>(), "The agent."),
+        get("/v1/agent/self", "read_agent", "Describe the agent").answers(agent(), "The agent."),
+        get("/v1/agent/envoys", "list_envoys", "List the agent's Envoys")
+            .about("Leaves out those of services that you may not read.")
+            .answers(list(envoy()), "The [Envoys](../../operating/envoy.md) that are connected, the oldest first."),
         get("/v1/agent/version", "read_version", "Read the version").answers(answer::<AgentVersion>(), "The version."),
         get("/v1/agent/host", "read_host", "Describe the machine").answers(host(), "What Linux reports."),
         get("/v1/agent/metrics", "read_metrics", "Read metrics")
@@ -32,6 +35,40 @@ fn inspection() -> Vec<Operation> {
         get("/v1/openapi.json", "read_openapi", "Get the OpenAPI document")
             .answers(json!({"type": "object"}), "The description of this agent's API, in OpenAPI 3.1."),
     ]
+}
+
+fn agent() -> Value {
+    let ports =
+        [field("Plaintext", integer(), "`ports.grpc`, or -1."), field("TLS", integer(), "`ports.grpc_tls`, or -1.")];
+    let xds = object(
+        "XdsSupport",
+        "Where Envoy gets its configuration.",
+        [
+            field(
+                "SupportedProxies",
+                map(texts()),
+                "Under `envoy`, the newest and the oldest release that are tested.",
+            ),
+            field("Port", integer(), "The first of the two ports that is open."),
+            field("Ports", object("XdsPorts", "The ports of gRPC.", ports), "Both ports."),
+        ],
+    );
+    extended(answer::<AgentSelf>(), [optional("xDS", xds, "Present if a port or a socket for gRPC is open.")])
+}
+
+fn envoy() -> Value {
+    object(
+        "Envoy",
+        "An Envoy that is connected to the agent.",
+        [
+            field("ProxyID", text(), "The id of its registration."),
+            field("Service", text(), "The service behind it; empty until it is registered."),
+            field("Version", text(), "Its release."),
+            field("Current", boolean(), "Whether it has answered everything that there is for it."),
+            field("Rejections", texts(), "What it has rejected, and why."),
+            field("Problems", texts(), "What it can't be given, and why."),
+        ],
+    )
 }
 
 fn streams() -> Vec<Operation> {

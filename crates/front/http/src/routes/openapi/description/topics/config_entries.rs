@@ -20,8 +20,9 @@ servers need `connect.enabled`. They are written in the primary datacenter, and 
 | `http-route`, `tcp-route`, `inline-certificate`, `file-system-certificate`, `jwt-provider`, `exported-services` | none | `mesh:read` | `mesh:write` |
 | `control-plane-request-limit`, `rate-limit` | none | `operator:read` | `operator:write` |
 
-Quorate does not configure Envoy, so many fields are only validated and stored. The tables below just name them, and
-the OpenAPI document has their types. Requests may also spell fields in snake_case.";
+Most fields take effect through [Envoy](../../operating/envoy.md); a write warns of those that don't.
+The tables below just name them, and the OpenAPI document has their types.
+Requests may also spell fields in snake_case.";
 
 const BY_KIND: &str = "It depends on the kind; see the table of kinds.";
 const WARNING: (&str, &str) = ("X-Quorate-Warning", "Names each part of the entry that has no effect.");

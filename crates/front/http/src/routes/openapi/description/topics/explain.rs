@@ -1,4 +1,4 @@
-//! Explanations of DNS answers and of ACL decisions.
+//! Explanations of DNS answers, of connections in the mesh, and of ACL decisions.
 
 use quorate_api::acl::{Authorization, AuthorizationRequest};
 use quorate_protocol::Resource;
@@ -6,11 +6,11 @@ use quorate_protocol::Resource;
 use super::prelude::*;
 
 const INTRODUCTION: &str = "
-Find out why an instance is not in DNS, and why a token may or may not do something. `quorate explain` prints
+Find out why an instance is not in DNS, why a service can't reach another, and why a token may or may not do something. `quorate explain` prints
 [the same](../../operating/explain.md). While ACLs are off, the two routes about them answer 401.";
 
 pub(super) fn topic() -> Topic {
-    let operations = vec![dns(), access(), authorize()];
+    let operations = vec![dns(), connection(), access(), authorize()];
     Topic { name: "explain", title: "Explanations", introduction: INTRODUCTION, operations }
 }
 
@@ -42,6 +42,38 @@ fn dns() -> Operation {
         .path("service", text(), "The service's name.")
         .reading()
         .answers(explanation, "The explanation.")
+}
+
+fn connection() -> Operation {
+    let step = object(
+        "ConnectionStep",
+        "Something on the way from one service to another.",
+        [
+            field("Problem", boolean(), "Whether it is in the way."),
+            field("Text", text(), "What was found, for people."),
+        ],
+    );
+    let explanation = object(
+        "ConnectionExplanation",
+        "Why one service can or can't reach another.",
+        [
+            field("Problems", unsigned(), "How many steps are problems."),
+            field("Steps", list(step), "The steps, in order."),
+        ],
+    );
+    get("/v1/explain/connection", "explain_connection", "Explain a connection in the mesh")
+        .about(
+            "Looks at the upstream, the instances, the intentions, and those Envoys that use the agent that you ask.",
+        )
+        .needs("`service:read` on the destination. With `service:write`, the answer names the intention that decides.")
+        .required("source", text(), "The service that calls.")
+        .required("destination", text(), "The service that it calls.")
+        .query("path", text(), "The path of an HTTP request to judge.")
+        .query("method", text(), "Its method; by default `GET`.")
+        .query("header", texts(), "One of its headers, as `NAME: VALUE`.")
+        .reading()
+        .answers(explanation, "The explanation.")
+        .fails(500, "The servers have no mesh, or the discovery chain can't be compiled.")
 }
 
 fn access() -> Operation {

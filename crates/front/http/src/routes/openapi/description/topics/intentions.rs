@@ -16,7 +16,7 @@ Intentions are stored in [config entries](config-entries.md) of the kind `servic
 destination. The servers need `connect.enabled`. The permissions `intention:read` and `intention:write` come from
 `intentions` in the [rule](../acl-rules.md) for the destination.";
 
-const PERMISSIONS: &str = "Rules for HTTP requests, instead of `Action`. Only Envoy could enforce them, so they deny.";
+const PERMISSIONS: &str = "Rules for HTTP requests, instead of `Action`. Only Envoy enforces them; other proxies deny.";
 const PRECEDENCE: &str = "9, 8, 6 or 5; the highest match decides. Ignored in requests.";
 
 pub(super) fn topic() -> Topic {
@@ -128,7 +128,7 @@ fn intention() -> Value {
         ("DestinationName", "The service that it connects to, or `*`."),
         ("Description", "For people to read."),
         ("Permissions", PERMISSIONS),
-        ("JWT", "Tokens that requests must carry. Only Envoy could check them, so this denies."),
+        ("JWT", "Tokens that requests must carry. Quorate does not verify them, so this denies."),
         ("Precedence", PRECEDENCE),
         ("SourceType", "Always `consul`."),
         ("SourceNS", "Always `default`."),
@@ -162,6 +162,6 @@ pub(super) fn entry_fields(entry: &Value) -> Vec<Field> {
     ];
     let source = record("IntentionSource", "An intention within its entry.", inside(entry, "Sources"), NOTES);
     let source = extended(source, [field("Name", text(), "The service that connects, or `*`."), action()]);
-    let tokens = "Tokens that requests must carry. Only Envoy could check them, so this denies every source.";
+    let tokens = "Tokens that requests must carry. Quorate does not verify them, so this denies every source.";
     vec![field("Sources", list(source), "The intentions."), optional("JWT", inside(entry, "JWT").clone(), tokens)]
 }

@@ -1,0 +1,224 @@
+//! `/v1/explain/connection`: follows a connection through the mesh, from the source's proxy to the destination's.
+
+use std::collections::BTreeSet;
+
+use quorate_filter::Budget;
+use quorate_mesh::{ConfigQuery, HttpRequest, Outcome as Answer, Rules, Tree as _, Verdict};
+use quorate_protocol::{Access, Consistency, FilterText, HealthQuery, Instance, Query, Resource, calls};
+use quorate_state::CheckStatus;
+use serde_json::{Value, json};
+
+use super::envoys;
+use crate::call::Call;
+use crate::reply::{Outcome, Refused};
+
+/// How many targets of a discovery chain are looked at. Each takes two queries.
+const TARGETS_MAX: usize = 32;
+
+struct Explanation<'a> {
+    call: &'a Call,
+    source: &'a str,
+    /// Each with whether it is in the way.
+    steps: Vec<(bool, String)>,
+    /// The proxies on the way, by node and id.
+    proxies: BTreeSet<(String, String)>,
+}
+
+pub(super) async fn explain(call: Call) -> Result<Outcome, Refused> {
+    call.refuse_namespace()?;
+    let [source, destination] = ["source", "destination"].map(|name| call.parameters.first(name));
+    if source.is_empty() || destination.is_empty() {
+        return Err(Refused::bad_request("source and destination must be given"));
+    }
+    if call.remote_datacenter().is_some() {
+        return Err(Refused::bad_request("ask an agent in the source's datacenter"));
+    }
+    let request = request(&call)?;
+    let mut explanation = Explanation { call: &call, source: &source, steps: Vec::new(), proxies: BTreeSet::new() };
+    let datacenter = explanation.upstream(&destination).await?;
+    for service in explanation.targets(&destination, &datacenter).await? {
+        explanation.intentions(&service, request.as_ref()).await?;
+    }
+    explanation.envoys().await?;
+    let steps = explanation.steps;
+    let shown = Value::from_iter(steps.iter().map(|(is_problem, text)| json!({"Problem": is_problem, "Text": text})));
+    let problems = steps.iter().filter(|(is_problem, _)| *is_problem).count();
+    Ok(Outcome::Ready(call.json(&json!({"Problems": problems, "Steps": shown}))))
+}
+
+fn request(call: &Call) -> Result<Option<HttpRequest>, Refused> {
+    let [method, path] = ["method", "path"].map(|name| call.parameters.first(name));
+    let header = |line: &str| line.split_once(':').map(|(name, value)| (name.to_owned(), value.trim().to_owned()));
+    let headers: Option<Vec<_>> = call.parameters.all("header").map(|line| header(&line)).collect();
+    let headers = headers.ok_or_else(|| Refused::bad_request("a header must be NAME: VALUE"))?;
+    if path.is_empty() && method.is_empty() && headers.is_empty() {
+        return Ok(None);
+    }
+    if !path.starts_with('/') {
+        return Err(Refused::bad_request("a request needs a path that starts with /"));
+    }
+    Ok(Some(HttpRequest::new(if method.is_empty() { "GET" } else { &method }, &path, headers)))
+}
+
+impl Explanation<'_> {
+    fn note(&mut self, text: String) {
+        self.steps.push((false, text));
+    }
+
+    fn problem(&mut self, text: String) {
+        self.steps.push((true, text));
+    }
+
+    async fn instances(&self, service: &str, datacenter: &str, filter: &str) -> Result<Vec<Instance>, Refused> {
+        let query =
+            HealthQuery { service: service.into(), filter: FilterText::new(filter.as_bytes()), ..Default::default() };
+        let read = calls::read(Query::MeshHealth(Box::new(query)), Consistency::Default);
+        Ok(self.call.ask_in(datacenter, read).await?.content().health()?.to_vec())
+    }
+
+    async fn config(&self, query: ConfigQuery) -> Result<Value, Refused> {
+        match Answer::of(self.call.read(query.into()).await?.content().json()?) {
+            Answer::Found(json) => Ok(quorate_json::value(json).unwrap_or_default()),
+            Answer::Failed(reason) => Err(Refused::internal(reason)),
+            Answer::Missing | Answer::Denied => Err(Refused::forbidden("Permission denied")),
+        }
+    }
+
+    fn add_proxies<'i>(&mut self, instances: impl IntoIterator<Item = &'i Instance>) {
+        let proxies = instances.into_iter().filter(|it| it.service.proxy_destination().is_some());
+        self.proxies.extend(proxies.map(|it| (it.node.name.clone(), it.service.id.clone())));
+    }
+
+    /// Looks at the source's proxies. Returns the datacenter in which they call the destination.
+    async fn upstream(&mut self, destination: &str) -> Result<String, Refused> {
+        let source = self.source;
+        let instances = self.instances(source, "", "").await?;
+        self.add_proxies(&instances);
+        let proxies = instances.iter().filter(|it| !it.service.is_native());
+        let upstreams = Vec::from_iter(proxies.map(|it| {
+            let proxy = quorate_json::value(it.service.proxy.json()).unwrap_or_default();
+            proxy.items("Upstreams").iter().find(|it| it.text("DestinationName") == destination).cloned()
+        }));
+        let lacking = upstreams.iter().filter(|upstream| upstream.is_none()).count();
+        match (instances.len(), upstreams.len()) {
+            (0, _) => self.problem(format!("{source:?} has no proxy and no native instance that you may read.")),
+            (_, 0) => self.note(format!("{source:?} is native, and needs no upstream.")),
+            (_, all) if lacking > 0 => {
+                self.problem(format!("{lacking} of {all} proxies of {source:?} lack the upstream {destination:?}."))
+            }
+            _ => self.note(format!("Each proxy of {source:?} has the upstream {destination:?}.")),
+        }
+        Ok(upstreams.iter().flatten().next().map(|it| it.text("Datacenter").to_owned()).unwrap_or_default())
+    }
+
+    /// Looks at the instances that the discovery chain leads to. Returns the names of their services.
+    async fn targets(&mut self, destination: &str, datacenter: &str) -> Result<BTreeSet<String>, Refused> {
+        let options = quorate_mesh::chain_options(b"{}", datacenter).map_err(Refused::bad_request)?;
+        let chain = &self.config(ConfigQuery::Chain { service: destination.into(), options }).await?["Chain"];
+        let mut services = BTreeSet::new();
+        let mut healthy = BTreeSet::new();
+        for (id, target) in chain["Targets"].pairs().filter(|(_, it)| !it.has("Peer")).take(TARGETS_MAX) {
+            let service = target.text("Service");
+            services.insert(service.to_owned());
+            let worst = if target["Subset"].has("OnlyPassing") { CheckStatus::Passing } else { CheckStatus::Warning };
+            match self.instances(service, target.text("Datacenter"), target["Subset"].text("Filter")).await {
+                Ok(all) => {
+                    let count = all.iter().filter(|it| it.checks.iter().all(|check| check.status <= worst)).count();
+                    self.note(format!("{id}: {count} of {} instances in the mesh are healthy.", all.len()));
+                    healthy.extend((count > 0).then_some(id.as_str()));
+                    self.add_proxies(
+                        all.iter().filter(|_| !self.call.server.node.is_remote(target.text("Datacenter"))),
+                    );
+                }
+                Err(refused) => self.note(format!("{id}: {}", refused.text)),
+            }
+        }
+        if chain["Targets"].pairs().count() > TARGETS_MAX {
+            self.note(format!("Only the first {TARGETS_MAX} targets were looked at."));
+            return Ok(services);
+        }
+        for resolver in chain["Nodes"].pairs().filter_map(|(_, node)| node.get("Resolver")) {
+            let target = resolver.text("Target");
+            if !resolver["Failover"].texts("Targets").iter().chain([&target]).any(|id| healthy.contains(id)) {
+                self.problem(format!("Traffic to {target} has nowhere to go."));
+            }
+        }
+        Ok(services)
+    }
+
+    async fn intentions(&mut self, service: &str, request: Option<&HttpRequest>) -> Result<(), Refused> {
+        let source = self.source;
+        let pair = format!("{source:?} to {service:?}");
+        if !self.call.permissions().await?.allows(Resource::Service, Access::Write, service) {
+            let check = self.config(ConfigQuery::Check { source: source.into(), destination: service.into() }).await?;
+            match check.has("Allowed") {
+                true => self.note(format!("Intentions allow {pair}.")),
+                false => self.problem(format!(
+                    "Intentions deny {pair}, or allow only some requests. To see which, you need service:write."
+                )),
+            }
+            return Ok(());
+        }
+        let rules = self.config(ConfigQuery::Rules(service.into())).await?;
+        let asked = (source.to_owned(), request.cloned());
+        let (is_problem, verdict, reason) = self
+            .call
+            .server
+            .node
+            .workers()
+            .run(move || {
+                let (source, request) = asked;
+                let rules = Rules::from_json(&rules.to_string());
+                let (is_problem, verdict) = judge(rules.for_requests(&source), request.as_ref());
+                (is_problem, verdict, rules.for_service(&source).reason.clone())
+            })
+            .await?;
+        self.steps.push((is_problem, format!("From {pair}, {verdict}. {reason}.")));
+        Ok(())
+    }
+
+    /// Only an Envoy's own agent knows how it is doing.
+    async fn envoys(&mut self) -> Result<(), Refused> {
+        let connected = envoys::connected(self.call).await?;
+        let is_own = |(node, _): &(String, String)| node.eq_ignore_ascii_case(self.call.server.node.name());
+        let (own, others): (Vec<_>, Vec<_>) = std::mem::take(&mut self.proxies).into_iter().partition(is_own);
+        for (_, id) in own {
+            let Some(envoy) = connected.iter().flatten().rfind(|envoy| envoy.id == id) else {
+                let why = if connected.is_some() { "" } else { ": this agent has no gRPC port" };
+                self.note(format!("No Envoy is connected as {id:?}{why}. The built-in proxy needs none."));
+                continue;
+            };
+            envoy.rejections.iter().for_each(|it| self.problem(format!("The Envoy {id:?} has rejected {it}")));
+            envoy.problems.iter().for_each(|it| self.problem(format!("The Envoy {id:?} lacks something: {it}")));
+            self.note(format!(
+                "The Envoy {id:?} is {}.",
+                if envoy.is_current { "up to date" } else { "still loading its configuration" }
+            ));
+        }
+        if let Some((node, _)) = others.first() {
+            self.note(format!(
+                "{} proxies are on other nodes, such as {node:?}. Ask there about their Envoys.",
+                others.len()
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Whether a verdict is in the way, and what it says.
+fn judge(verdict: Verdict, request: Option<&HttpRequest>) -> (bool, String) {
+    let (is_problem, text) = match (verdict, request) {
+        (Verdict::Allow, _) => (false, "everything is allowed"),
+        (Verdict::Deny, _) => (true, "everything is denied"),
+        (Verdict::Unenforceable(why), _) => {
+            return (true, format!("everything is denied, because the permissions are invalid: {why}"));
+        }
+        (Verdict::AllowIf(_), None) => (false, "it depends on the HTTP request; name one to find out"),
+        (Verdict::AllowIf(condition), Some(request)) => match condition.holds(request, &mut Budget::default()) {
+            Ok(true) => (false, "this request is allowed"),
+            Ok(false) => (true, "this request is denied"),
+            Err(error) => return (true, format!("this request can't be evaluated here: {error}")),
+        },
+    };
+    (is_problem, text.to_owned())
+}

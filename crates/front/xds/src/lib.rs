@@ -1,0 +1,29 @@
+//! xDS, the protocol that configures Envoy sidecars and gRPC programs. docs/internals/xds.md has the design.
+//!
+//! | module | what it does |
+//! |---|---|
+//! | `inputs` | what a proxy's configuration depends on |
+//! | `plan` | the pure function from those inputs to Envoy's resources, as JSON |
+//! | `schema`, `resources` | JSON becomes protobuf, once for all streams that need the same |
+//! | `delta`, `world` | pure machines that decide what a client gets next, one for each variant of the protocol |
+//! | `follow` | keeps inputs current, with blocking queries that streams share |
+//! | `wire`, `call`, `streams`, `server` | the messages, one call of gRPC, its permission and its loop, and connections |
+//!
+//! **Invariants**
+//! - A stream reads with its own token, and lasts only while that may write its service.
+//! - An input that can't be read changes nothing that a proxy already has.
+//! - Every way into a service passes `plan::inbound::guard`, except the paths that its registration exposes.
+
+mod call;
+mod delta;
+mod follow;
+mod inputs;
+mod plan;
+mod resources;
+mod schema;
+mod server;
+mod streams;
+mod wire;
+mod world;
+
+pub use self::server::Server;

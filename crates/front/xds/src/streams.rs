@@ -1,0 +1,262 @@
+//! The two calls of ADS: who may make them, and the loop that keeps each client current.
+
+mod feed;
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use quorate_agent::{Agent, EnvoyStatus};
+use quorate_base::panics::OrAbort as _;
+use quorate_grpc::Code;
+use quorate_node::Handle;
+use quorate_protocol::{Access, Caller, Resource};
+use quorate_state::Service;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tracing::{debug, warn};
+
+use self::feed::Feed;
+use crate::call::{Call, Status};
+use crate::delta::{Delta, TooManyNames};
+use crate::follow::Followed;
+use crate::plan;
+use crate::resources::{Encoder, Kind};
+use crate::wire::{DeltaRequest, Node, WorldRequest};
+use crate::world::World;
+
+const DELTA: &str = "/envoy.service.discovery.v3.AggregatedDiscoveryService/DeltaAggregatedResources";
+const WORLD: &str = "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources";
+/// The longest name that a client may give itself.
+const NAME_BYTES_MAX: usize = 1_024;
+/// How long a new stream waits for its proxy's central defaults, and how often it looks.
+const DEFAULTS_TIMEOUT: Duration = Duration::from_secs(5);
+const DEFAULTS_INTERVAL: Duration = Duration::from_millis(20);
+/// The pause before a token is looked up again, while no server answers.
+const TOKEN_RETRY: Duration = Duration::from_secs(1);
+
+/// How often a rejected listener is sent again. Its port may have been in use.
+const LISTENER_RETRY: Duration = Duration::from_secs(10);
+
+/// What all streams use.
+pub(crate) struct Shared {
+    pub(crate) node: Handle,
+    pub(crate) agent: Agent,
+    pub(crate) followed: Arc<Followed>,
+    pub(crate) encoder: Encoder,
+    /// By the number of their call.
+    pub(crate) envoys: Arc<Mutex<BTreeMap<u64, EnvoyStatus>>>,
+}
+
+type Ended = Result<Infallible, Status>;
+
+pub(crate) async fn serve(shared: &Shared, call: &mut Call, number: u64) -> Status {
+    let Err(status) = match &*call.method {
+        DELTA => Box::pin(envoy(shared, call, number)).await,
+        WORLD => Box::pin(program(shared, call)).await,
+        method => Err(Status::new(Code::Unimplemented, format!("Quorate serves only ADS on this port, not {method}"))),
+    };
+    status
+}
+
+/// The gate: does `work` only while the caller may write a service.
+async fn as_service(shared: &Shared, caller: &Caller, service: &str, work: impl Future<Output = Ended>) -> Ended {
+    let acl = shared.node.acl();
+    acl.permissions(caller).await?.require(Resource::Service, Access::Write, service)?;
+    let revoked = async {
+        loop {
+            match acl.permission_lost(caller, Resource::Service, Access::Write, service).await {
+                refusal if refusal.is_lasting_denial() => return refusal,
+                _ => sleep(TOKEN_RETRY).await,
+            }
+        }
+    };
+    tokio::select! {
+        biased;
+        refusal = revoked => Err(refusal.into()),
+        ended = work => ended,
+    }
+}
+
+async fn envoy(shared: &Shared, call: &mut Call, number: u64) -> Ended {
+    let caller = call.caller.clone();
+    // The service is not known until the proxy is registered, which may be much later.
+    let permissions = shared.node.acl().permissions(&caller).await?;
+    if !permissions.allows_any(Resource::Service, Access::Write) {
+        return Err(permissions.lacks(Resource::Service, Access::Write, b"").into());
+    }
+    let mut first: DeltaRequest = call.receive().await?;
+    let node = checked(first.node.take())?;
+    let status = EnvoyStatus { version: node.release(), id: node.id, ..EnvoyStatus::default() };
+    let mut envoy = Envoy { shared, call, number, status, delta: Delta::default() };
+    envoy.handle(first)?;
+    let proxy = envoy.registration().await?;
+    let Some(service) = proxy.proxy_destination() else {
+        let what = if proxy.kind.is_empty() { "no proxy" } else { "a gateway, and Quorate serves only sidecars" };
+        return Err(Status::new(Code::Unimplemented, format!("{:?} is {what}", proxy.id)));
+    };
+    as_service(shared, &caller, &service, envoy.serve(&service, proxy)).await
+}
+
+fn checked(node: Option<Node>) -> Result<Node, Status> {
+    let node = node.filter(|node| !node.id.is_empty() && node.id.len().max(node.cluster.len()) <= NAME_BYTES_MAX);
+    let invalid = || Status::new(Code::InvalidArgument, format!("node.id must have 1 to {NAME_BYTES_MAX} bytes"));
+    let node = node.ok_or_else(invalid)?;
+    if !node.metadata("node_name").is_empty() {
+        return Err(Status::new(Code::Unimplemented, "consul-dataplane is not supported; use quorate connect envoy"));
+    }
+    Ok(node)
+}
+
+fn kind_of(type_url: &str) -> Result<Kind, Status> {
+    Kind::of(type_url).ok_or_else(|| Status::new(Code::Unimplemented, format!("Quorate does not serve {type_url}")))
+}
+
+impl From<TooManyNames> for Status {
+    fn from(_: TooManyNames) -> Self {
+        Self::new(Code::ResourceExhausted, "the client has named more resources than a stream may have")
+    }
+}
+
+struct Envoy<'a> {
+    shared: &'a Shared,
+    call: &'a mut Call,
+    number: u64,
+    status: EnvoyStatus,
+    delta: Delta,
+}
+
+impl Envoy<'_> {
+    fn handle(&mut self, request: DeltaRequest) -> Result<(), Status> {
+        Ok(self.delta.handle(kind_of(&request.type_url)?, request)?)
+    }
+
+    /// The proxy's registration, unless there is none or it is this one.
+    fn registered_except(&self, known: Option<&Service>) -> Option<Service> {
+        let id = &*self.status.id;
+        self.shared
+            .agent
+            .look(|it| it.services().get(id).map(|it| &it.service).filter(|it| Some(*it) != known).cloned())
+    }
+
+    /// Waits until the proxy is registered.
+    async fn registration(&mut self) -> Result<Service, Status> {
+        let agent = &self.shared.agent;
+        let mut changes = agent.changes();
+        loop {
+            // Without its defaults, a proxy would start with the wrong protocol.
+            let defaults = async {
+                while agent.look(|machine| machine.awaited_defaults(&self.status.id).is_some()) {
+                    sleep(DEFAULTS_INTERVAL).await;
+                }
+            };
+            _ = timeout(DEFAULTS_TIMEOUT, defaults).await;
+            if let Some(proxy) = self.registered_except(None) {
+                return Ok(proxy);
+            }
+            self.report(&["it is not registered with this agent".to_owned()]);
+            tokio::select! {
+                request = self.call.receive() => self.handle(request?)?,
+                _ = changes.changed() => {}
+            }
+        }
+    }
+
+    /// A proxy that is deregistered keeps its configuration, since it may still be draining.
+    async fn serve(&mut self, service: &str, mut proxy: Service) -> Ended {
+        debug!(proxy = proxy.id, envoy = self.status.version, "an Envoy has connected");
+        self.status.service = service.to_owned();
+        let mut changes = self.shared.agent.changes();
+        changes.mark_changed();
+        let mut feed = Feed::new(self.shared, &self.call.caller);
+        let mut retry_at = Instant::now();
+        loop {
+            let datacenter = self.shared.node.datacenter();
+            if let Some(offers) =
+                feed.offers(|source| plan::sidecar(source, &proxy, datacenter), |it| self.delta.has_cluster(it))?
+            {
+                while let Some(response) = self.delta.poll(offers) {
+                    self.call.send(&response).await?;
+                }
+            }
+            self.report(feed.problems());
+            tokio::select! {
+                request = self.call.receive() => self.handle(request?)?,
+                () = feed.changed() => {}
+                () = sleep_until(retry_at), if !self.status.rejections.is_empty() => {
+                    retry_at = Instant::now() + LISTENER_RETRY;
+                    self.delta.retry_listeners();
+                }
+                _ = changes.changed() => if let Some(new) = self.registered_except(Some(&proxy)) {
+                    if new.proxy_destination().as_deref() != Some(service) {
+                        return Err(Status::new(Code::Aborted, "the proxy now belongs to a different service"));
+                    }
+                    proxy = new;
+                    feed.invalidate();
+                },
+            }
+        }
+    }
+
+    /// Publishes the status, and logs what is new in it.
+    fn report(&mut self, problems: &[String]) {
+        let proxy = &self.status.id;
+        let rejections = self.delta.rejections();
+        for rejection in rejections.iter().filter(|it| !self.status.rejections.contains(it)) {
+            warn!(proxy, rejection, "Envoy has rejected a part of its configuration");
+        }
+        for problem in problems.iter().filter(|it| !self.status.problems.contains(it)) {
+            warn!(proxy, problem, "an Envoy can't be given all of its configuration");
+        }
+        self.status.rejections = rejections;
+        self.status.problems = problems.to_vec();
+        self.status.is_current = self.delta.is_current();
+        let mut envoys = self.shared.envoys.lock().or_abort();
+        if envoys.get(&self.number) != Some(&self.status) {
+            envoys.insert(self.number, self.status.clone());
+        }
+    }
+}
+
+impl Drop for Envoy<'_> {
+    fn drop(&mut self) {
+        self.shared.envoys.lock().or_abort().remove(&self.number);
+    }
+}
+
+/// A gRPC program. Its bootstrap file can't set a header, so its token may be in its node's metadata.
+async fn program(shared: &Shared, call: &mut Call) -> Ended {
+    let mut first: WorldRequest = call.receive_small().await?;
+    let node = checked(first.node.take())?;
+    let caller = call.caller.clone().or_else(|| Caller::with_token(node.metadata("token")));
+    if node.cluster.is_empty() && shared.node.acl().config().is_some() {
+        return Err(Status::new(Code::PermissionDenied, "node.cluster must name the program's own service"));
+    }
+    if first.names.is_empty() {
+        return Err(Status::new(Code::Unimplemented, "Envoy must use DELTA_GRPC, as quorate connect envoy sets up"));
+    }
+    as_service(shared, &caller, &node.cluster, serve_program(Feed::new(shared, &caller), call, &node.id, first)).await
+}
+
+async fn serve_program(mut feed: Feed<'_>, call: &mut Call, id: &str, first: WorldRequest) -> Ended {
+    let mut world = World::default();
+    world.handle(kind_of(&first.type_url)?, first)?;
+    loop {
+        let services = world.services();
+        if let Some(offers) = feed.offers(|source| plan::program(source, &services), |it| world.has_cluster(it))? {
+            while let Some(response) = world.poll(offers) {
+                call.send(&response).await?;
+            }
+        }
+        let request: WorldRequest = tokio::select! {
+            request = call.receive() => request?,
+            () = feed.changed() => continue,
+        };
+        if let Some(reason) = world.handle(kind_of(&request.type_url)?, request)? {
+            warn!(program = id, reason, "a gRPC program has rejected a part of its configuration");
+        }
+        if world.services() != services {
+            feed.invalidate();
+        }
+    }
+}

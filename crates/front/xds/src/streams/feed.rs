@@ -1,0 +1,130 @@
+//! Keeps the offers for one client current. A change of health touches only the endpoints.
+
+use quorate_grpc::Code;
+use quorate_protocol::Caller;
+
+use super::Shared;
+use crate::call::Status;
+use crate::follow::Subscriptions;
+use crate::inputs::Source;
+use crate::plan::{Assignment, Plan};
+use crate::resources::{Encoder, Kind, Offer, Offers};
+
+/// How many problems are reported for one client.
+const PROBLEMS_MAX: usize = 32;
+
+pub(super) struct Feed<'a> {
+    encoder: &'a Encoder,
+    /// The inputs of the plan, and those of its endpoints.
+    settings: Subscriptions,
+    instances: Subscriptions,
+    needs_plan: bool,
+    needs_endpoints: bool,
+    /// `None` until there has been a plan.
+    offers: Option<Offers>,
+    assignments: Vec<Assignment>,
+    /// Those of the plan come first.
+    problems: Vec<String>,
+    problems_of_plan: usize,
+}
+
+impl<'a> Feed<'a> {
+    pub(super) fn new(shared: &'a Shared, caller: &Caller) -> Self {
+        let subscriptions = || Subscriptions::new(shared.followed.clone(), caller.clone());
+        Self {
+            encoder: &shared.encoder,
+            settings: subscriptions(),
+            instances: subscriptions(),
+            needs_plan: true,
+            needs_endpoints: false,
+            offers: None,
+            assignments: Vec::new(),
+            problems: Vec::new(),
+            problems_of_plan: 0,
+        }
+    }
+
+    /// Asks for a new plan, although no input has changed.
+    pub(super) fn invalidate(&mut self) {
+        self.needs_plan = true;
+    }
+
+    /// Waits until the offers may differ.
+    pub(super) async fn changed(&mut self) {
+        tokio::select! {
+            () = self.settings.changed() => self.needs_plan = true,
+            () = self.instances.changed() => self.needs_endpoints = true,
+        }
+    }
+
+    /// The offers as they are now. The last plan holds until `plan` has an answer for each of its inputs. `has_cluster`
+    /// says which clusters the client has.
+    pub(super) fn offers(
+        &mut self,
+        plan: impl FnOnce(&mut dyn Source) -> Option<Plan>,
+        has_cluster: impl Fn(&str) -> bool,
+    ) -> Result<Option<&Offers>, Status> {
+        if std::mem::take(&mut self.needs_plan) {
+            if let Some(plan) = plan(&mut self.settings) {
+                if let Some(reason) = plan.refusal {
+                    return Err(Status::new(Code::FailedPrecondition, reason));
+                }
+                self.adopt(plan, &has_cluster);
+            }
+            self.settings.sweep();
+        }
+        if std::mem::take(&mut self.needs_endpoints) {
+            self.refresh_endpoints();
+        }
+        Ok(self.offers.as_ref())
+    }
+
+    pub(super) fn problems(&self) -> &[String] {
+        &self.problems[..self.problems.len().min(PROBLEMS_MAX)]
+    }
+
+    fn adopt(
+        &mut self,
+        Plan { drafts, assignments, mut problems, is_partial, .. }: Plan,
+        has_cluster: &dyn Fn(&str) -> bool,
+    ) {
+        let mut offers = Offers { is_partial, ..Offers::default() };
+        for ((kind, name), draft) in drafts {
+            let fallback = draft.fallback.and_then(|json| self.encoder.encode(kind, json).ok());
+            let resource = self.encoder.encode(kind, draft.json).map_err(|error| {
+                problems.push(format!("{kind:?} {name:?} is invalid: {error}"));
+                offers.is_partial = true;
+            });
+            if let Some(resource) = resource.ok().or_else(|| fallback.clone()) {
+                offers.by_kind[kind].insert(name, Offer { resource, fallback, is_provisional: draft.is_provisional });
+            }
+        }
+        // A client may go on using a cluster that is no longer planned, so its endpoints must stay current.
+        let mut before = std::mem::replace(&mut self.assignments, assignments);
+        before.retain(|old| has_cluster(&old.cluster) && self.assignments.iter().all(|new| new.cluster != old.cluster));
+        self.assignments.extend(before);
+        // The old ones are dropped only now, so that unchanged resources were not encoded again.
+        if let Some(mut old) = self.offers.take() {
+            offers.by_kind[Kind::Endpoints] = std::mem::take(&mut old.by_kind[Kind::Endpoints]);
+        }
+        self.offers = Some(offers);
+        self.problems_of_plan = problems.len();
+        self.problems = problems;
+        self.needs_endpoints = true;
+    }
+
+    fn refresh_endpoints(&mut self) {
+        let Some(offers) = &mut self.offers else { return };
+        self.problems.truncate(self.problems_of_plan);
+        let offered = self.assignments.iter().filter_map(|assignment| {
+            let endpoints = assignment.resolve(&mut self.instances, &mut self.problems)?;
+            let resource = self.encoder.encode_once(Kind::Endpoints, endpoints.version(), || endpoints.json()).ok()?;
+            // Only what the client has from an earlier stream can be better than this.
+            let before = offers.by_kind[Kind::Endpoints].get(&assignment.cluster);
+            let is_provisional = endpoints.is_provisional && before.is_none_or(|offer| offer.is_provisional);
+            Some((assignment.cluster.clone(), Offer { resource, fallback: None, is_provisional }))
+        });
+        offers.by_kind[Kind::Endpoints] = offered.collect();
+        self.instances.sweep();
+    }
+}
