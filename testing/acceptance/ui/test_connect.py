@@ -74,7 +74,7 @@ def test_http_rules_deny_and_survive_edits(tab, shop):
     deny(tab, "botreviews")
     tab.open("connect/check?source=app&destination=reviews")
     tab.sees("Denied.")
-    tab.click("Edit", tab.row("denied here"))
+    tab.click("Edit", tab.row("by request"))
     tab.fill("Description", "reads only")
     expect(tab.field("Action")).to_have_count(0)
     tab.confirm("Save")
@@ -187,10 +187,30 @@ def test_entry_is_created_edited_after_a_conflict_and_deleted(tab, shop):
     tab.sees("No proxy-defaults entries")
 
 
-def test_entry_that_needs_envoy_says_so(tab):
-    tab.open("connect/config?kind=service-splitter")
-    tab.follow("search")
-    expect(tab.main.locator(".notice")).to_contain_text("Envoy")
+def test_entry_without_effect_says_so(tab, shop):
+    shop.api("config", {"Kind": "ingress-gateway", "Name": "door"})
+    tab.open("connect/config?kind=ingress-gateway")
+    tab.follow("door")
+    expect(tab.main.locator(".notice")).to_contain_text("does not configure gateways")
+
+
+def test_graph_draws_who_may_call_whom(tab, shop):
+    intend(shop.agent, "atlas", {"Name": MARKUP, "Action": "deny"})
+    tab.open("connect/graph?filter=atlas")
+    lines = tab.main.locator(".calls path")
+    expect(lines).to_have_text([f"{MARKUP} to atlas: deny"])
+    intend(shop.agent, "atlas", {"Name": "*", "Action": "deny"}, {"Name": "tiles", "Action": "allow"})
+    expect(lines).to_have_text(["tiles to atlas: allow", "All services (*) to atlas: deny"])
+    expect(lines).to_have_class(["passing", "critical"])
+
+
+def test_envoys_in_trouble_come_first(visitor):
+    """The answer is made up; ../envoy shows that real Envoys cause it."""
+    fine = {"ProxyID": "a", "Service": "web", "Version": "1.40.2", "Current": True, "Rejections": [], "Problems": []}
+    envoys = [fine, fine | {"ProxyID": "b", "Current": False}, fine | {"ProxyID": "c", "Rejections": [MARKUP]}]
+    visitor.page.route("**/v1/agent/envoys*", lambda route: route.fulfill(json=envoys))
+    visitor.load("connect/envoys")
+    expect(visitor.row("")).to_contain_text([f"cwebrejected{MARKUP}", "bwebbehind", "awebup to date"])
 
 
 def test_certificates_key_shows_only_in_the_editor(tab, shop, tmp_path):

@@ -10,7 +10,7 @@ from shop import PAGES
 from tab import DESKTOP, PHONE, Tab
 
 SECTIONS = ["", "services", "nodes", "kv", "locks", "servers", "datacenters", "acls", "databases", "grids", "actors"]
-CONNECT = ["connect", "connect/check", "connect/config", "connect/ca"]
+CONNECT = ["connect", "connect/graph", "connect/check", "connect/config", "connect/ca"]
 
 
 @pytest.mark.parametrize("name", PAGES)

@@ -82,6 +82,15 @@ interface Intention {
   Precedence: number;
 }
 
+interface Envoy {
+  ProxyID: string;
+  Service: string;
+  Version: string;
+  Current: boolean;
+  Rejections: string[];
+  Problems: string[];
+}
+
 /** An intention inside the config entry of its destination. */
 interface IntentionSource extends Pick<Intention, "Action" | "Permissions" | "Description"> {
   Name: string;

@@ -27,24 +27,29 @@ export const isFrom = (it, service) => !it.SourcePeer && covers(it.SourceName, s
  * @type {(intention: Intention, service: string) => boolean} */
 export const isTo = (it, service) => covers(it.DestinationName.toLowerCase(), service.toLowerCase());
 
-/** Why an intention can't be enforced, and therefore denies.
+/** Why an intention denies, at least in the built-in proxy.
  * @param {Intention} intention */
 function obstacleOf({ Action, Permissions, JWT, SourcePeer, SourceSamenessGroup }) {
-  if (JWT?.Providers) return "JWTs need Envoy, so all sources are denied";
+  if (JWT?.Providers) return "JWTs are not verified, so all sources are denied";
   if (Permissions?.length) return `${count(Permissions.length, "HTTP rule needs", "HTTP rules need")} Envoy`;
   return Action === "allow" && (SourcePeer || SourceSamenessGroup) ? "Needs peering" : undefined;
 }
 
 /** @param {Intention} intention */
-const effectOf = (intention) => (obstacleOf(intention) ? "denied here" : intention.Action);
+export const effectOf = (intention) => {
+  if (intention.Permissions?.length && !intention.JWT?.Providers) return "by request";
+  return obstacleOf(intention) ? "denied here" : intention.Action;
+};
+
+/** @type {(intention: Intention) => Level} */
+export const levelOf = (it) => (obstacleOf(it) ? "warning" : it.Action === "allow" ? "passing" : "critical");
 
 /** @param {Intention} intention */
 function effect(intention) {
   const obstacle = obstacleOf(intention);
-  const level = obstacle ? "warning" : intention.Action === "allow" ? "passing" : "critical";
   return html`
     <span class="line">
-      <${Status} level=${level}>${effectOf(intention)}<//>
+      <${Status} level=${levelOf(intention)}>${effectOf(intention)}<//>
       ${obstacle && html`<a href=${linkToEntry(INTENTIONS, intention.DestinationName)}>${obstacle}</a>`}
     </span>
   `;

@@ -6,8 +6,10 @@ import { Heading } from "../../parts/layout.js";
 
 const TABS = {
   intentions: "Intentions",
+  graph: "Graph",
   check: "Check a connection",
   config: "Config entries",
+  envoys: "Envoys",
   ca: "Certificate authority",
 };
 
