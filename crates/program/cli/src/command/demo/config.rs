@@ -33,6 +33,7 @@ pub(super) fn of(agent: Process, ports: &Ports, gossip_key: &str) -> Value {
             "server": number(Port::Server),
         },
         "encrypt": gossip_key,
+        "connect": { "enabled": true },
         "retry_join": peers(agent.datacenter, Port::Lan),
         "retry_interval": JOIN_INTERVAL,
         "ui_config": { "enabled": agent == agent_of(agent.datacenter) },

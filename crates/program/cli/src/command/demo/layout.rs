@@ -7,7 +7,7 @@ pub(super) const WEST: &str = "west";
 
 /// The name of a service, and of the prepared query that finds it in either datacenter.
 pub(super) const PAYMENTS: &str = "payments";
-const WEB: &str = "web";
+pub(super) const WEB: &str = "web";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Process {

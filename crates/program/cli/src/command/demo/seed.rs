@@ -1,11 +1,11 @@
-//! What the demo's shop has stored: some keys, a lock and a prepared query.
+//! What the demo's shop has stored: some keys, a lock, a prepared query and intentions.
 
 use anyhow::Context as _;
 use quorate_api::SessionCreate;
 use quorate_api::client::{Client, PutCondition, Query, Write};
 use serde_json::{Value, json};
 
-use super::layout::{EAST, PAYMENTS, UI_AGENT, WEST, other};
+use super::layout::{EAST, PAYMENTS, UI_AGENT, WEB, WEST, other};
 use super::probes::{Probes, repeat};
 
 const KEYS: [(&str, &str); 6] = [
@@ -16,6 +16,9 @@ const KEYS: [(&str, &str); 6] = [
     ("features/new-checkout", "true"),
     ("releases/web/current", "1.14.2"),
 ];
+
+/// One for each destination.
+const INTENTIONS: [(&str, &str, &str); 3] = [(WEB, PAYMENTS, "allow"), ("*", WEB, "allow"), ("*", "*", "deny")];
 
 const LOCK: &str = "locks/nightly-report";
 
@@ -28,7 +31,18 @@ pub(super) async fn write(probes: &Probes<'_>) -> anyhow::Result<()> {
         }
         repeat(async || create_query(client, other(datacenter)).await).await.context("the prepared query")?;
     }
+    for (source, destination, action) in INTENTIONS {
+        let entry = json!({
+            "Kind": "service-intentions", "Name": destination, "Sources": [{ "Name": source, "Action": action }],
+        });
+        repeat(async || write_entry(probes.client(EAST), &entry).await).await.context("the intentions")?;
+    }
     repeat(async || lock(probes.client(EAST)).await).await.context(LOCK)
+}
+
+async fn write_entry(client: &Client, entry: &Value) -> anyhow::Result<bool> {
+    client.raw_put("/v1/config", &[], entry.to_string().into()).await?.success()?;
+    Ok(true)
 }
 
 async fn create_query(client: &Client, fallback: &str) -> anyhow::Result<bool> {
