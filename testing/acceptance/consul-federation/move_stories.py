@@ -56,11 +56,11 @@ class Site:
         except ServerError as error:
             raise AssertionError(f"{error}: {last.stdout}") from None
 
-    def switch(self) -> None:
+    def switch(self, before_each_stop: str = ":") -> None:
         self.await_command("rehearse", f"-compare-addr={self.server.address}:8500")
         self.await_command("check")
         kills = " ".join(f"{server.name}) kill -9 {server.process.pid};;" for server in self.serving)
-        self.migrate("switch", f"-stop-command=case $MIGRATE_NODE in {kills} esac")
+        self.migrate("switch", f"-stop-command={before_each_stop}; case $MIGRATE_NODE in {kills} esac")
         self.serving = self.ours
 
     def start_empty(self, **changes) -> None:

@@ -2,7 +2,9 @@
 
 import functools
 import json
+import os
 import shutil
+import tempfile
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
@@ -358,7 +360,15 @@ def copies_continue_after_a_move_without_consent(stage: Stage):
 
     def switch(site) -> None:
         site.start_ours()
-        site.switch()
+        if site is primary:
+            return site.switch()
+        # The command demands the token, so it is taken away at the last moment.
+        ours = site.ours[0]
+        eventually(lambda: ours.request("PUT", "agent/token/replication", {"Token": MANAGER})[0] == 200, "it took the token")
+        take_away = f"curl -sfm1 -XPUT -d '{{}}' -H 'X-Consul-Token: {MANAGER}' {ours.address}:8500/v1/agent/token/replication"
+        with tempfile.TemporaryDirectory() as directory:
+            site.switch(f"[ -e {directory}/taken ] || {{ {take_away} && touch {directory}/taken; }}")
+            same(os.listdir(directory), ["taken"])
 
     def back(site) -> None:
         site.start_empty()
