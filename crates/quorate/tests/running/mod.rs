@@ -73,7 +73,7 @@ impl Agent {
     fn start_with(mut command: Command, ports: &[String], words: &[&str], flags: &[&str]) -> Self {
         let port = free_port();
         let mut process = command
-            .args(["agent", "-log-level=INFO", "-dns-port=-1", &format!("-http-port={port}")])
+            .args(["agent", "-log-level=INFO", "-dns-port=-1", "-grpc-port=-1", &format!("-http-port={port}")])
             .args(ports)
             .args(flags)
             .stdout(Stdio::piped())
