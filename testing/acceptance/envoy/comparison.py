@@ -32,6 +32,11 @@ def build(stage):
     return web, servers[0]
 
 
+def settings(cluster):
+    # Circuit breakers that are left out are the same as empty ones. That is not so for outlier detection.
+    return [({"circuit_breakers": {}} | cluster).get(field) for field in CLUSTER_FIELDS]
+
+
 def described(is_consul):
     with staged(is_consul=is_consul) as stage:
         web, db = build(stage)
@@ -39,7 +44,7 @@ def described(is_consul):
         metrics = "".join(request(it.admin, "/stats/prometheus")[1] for it in [web, db])
         found = {
             "listeners": sorted(it["name"] for it in dump(web, "dynamic_listeners")),
-            "clusters": {it["cluster"]["name"]: [it["cluster"].get(field) for field in CLUSTER_FIELDS] for it in dump(web, "dynamic_active_clusters")},
+            "clusters": {it["cluster"]["name"]: settings(it["cluster"]) for it in dump(web, "dynamic_active_clusters")},
             "routes": next(it["route_config"] for it in dump(web, "dynamic_route_configs") if it["route_config"]["name"] == "api"),
             "labels": sorted(set(re.findall(r'(?:consul_\w+|local_cluster|envoy_\w+_prefix)="[^"]*"', metrics))),
             "statistics": sorted({it for it in {*web.statistics(), *db.statistics()} if it.endswith(("rbac.allowed", "downstream_cx_total"))}),
