@@ -164,7 +164,7 @@ impl Agent {
         look(&self.machine())
     }
 
-    /// Changes whenever a service does.
+    /// Changes whenever a service does, or the result of [`Machine::exposed_checks`].
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.inner.changes.subscribe()
     }

@@ -39,7 +39,6 @@ fn keys(kind: &str, proxy: &str) -> impl Iterator<Item = &'static str> + use<> {
     let keys = [
         ("kind", kind.ends_with("-gateway")),
         ("proxy.envoy_extensions", !proxy.envoy_extensions.is_empty()),
-        ("proxy.expose.checks", proxy.expose.checks),
         ("proxy.mode", proxy.mode.as_str() == "transparent"),
         ("proxy.transparent_proxy", proxy.transparent_proxy != Default::default()),
         ("proxy.upstreams.destination_peer", proxy.upstreams.iter().any(|it| !it.destination_peer.is_empty())),

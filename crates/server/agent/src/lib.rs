@@ -25,6 +25,7 @@ pub mod machine;
 pub mod run;
 mod settings;
 pub mod store;
+mod url;
 
 pub use agent::{Agent, Refused};
 pub use definition::{
@@ -32,4 +33,5 @@ pub use definition::{
 };
 pub use envoy::{EnvoyStatus, UNSERVED};
 pub use error::{AgentError, DefinitionError};
+pub use machine::ExposedCheck;
 pub use settings::{CheckSettings, MeshSettings, Settings};

@@ -86,6 +86,8 @@ pub struct MeshSettings {
     pub is_enabled: bool,
     /// The ports for sidecars that name none; 21000 to 21255 by default. With `None`, each must name its own.
     pub sidecar_ports: Option<RangeInclusive<u16>>,
+    /// The ports on which proxies expose checks; 21500 to 21755 by default. With `None`, checks bypass their proxies.
+    pub expose_ports: Option<RangeInclusive<u16>>,
     /// Whether `proxy-defaults` and `service-defaults` are merged into proxies; on by default.
     pub merges_defaults: bool,
 }
@@ -93,6 +95,8 @@ pub struct MeshSettings {
 impl MeshSettings {
     /// Consul's range of ports for sidecars.
     pub const SIDECAR_PORTS: RangeInclusive<u16> = 21_000..=21_255;
+    /// Consul's range of ports for exposed checks.
+    pub const EXPOSE_PORTS: RangeInclusive<u16> = 21_500..=21_755;
 }
 
 impl Default for Settings {
@@ -114,6 +118,7 @@ impl Default for Settings {
             mesh: MeshSettings {
                 is_enabled: false,
                 sidecar_ports: Some(MeshSettings::SIDECAR_PORTS),
+                expose_ports: Some(MeshSettings::EXPOSE_PORTS),
                 merges_defaults: true,
             },
         }

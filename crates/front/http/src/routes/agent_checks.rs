@@ -36,6 +36,7 @@ fn view<'a>(services: &'a Services, entry: &'a CheckEntry, node: &'a str) -> api
         kind: definition.check.kind().into(),
         interval: (&*definition.interval_text).into(),
         timeout: (&*definition.timeout_text).into(),
+        exposed_port: entry.exposed_port.map_or(0, i64::from),
         ..api::AgentCheck::default()
     }
 }

@@ -7,8 +7,8 @@ use quorate_agent::MeshSettings;
 use super::Resolver;
 use crate::merge::Merged;
 
-const MIN: &str = "ports.sidecar_min_port";
-const MAX: &str = "ports.sidecar_max_port";
+const SIDECAR_KEYS: [&str; 2] = ["ports.sidecar_min_port", "ports.sidecar_max_port"];
+const EXPOSE_KEYS: [&str; 2] = ["ports.expose_min_port", "ports.expose_max_port"];
 
 /// False for a server without `connect`. A client agent goes by its servers.
 pub(super) fn may_have_mesh(merged: &Merged, is_dev: bool) -> bool {
@@ -20,25 +20,28 @@ impl Resolver<'_> {
     pub(super) fn sidecars(&self) -> MeshSettings {
         MeshSettings {
             is_enabled: self.is_server() && may_have_mesh(self.merged, self.is_dev),
-            sidecar_ports: self.sidecar_ports(),
+            sidecar_ports: self.port_range(SIDECAR_KEYS, MeshSettings::SIDECAR_PORTS, "each sidecar must name its own"),
+            expose_ports: self.port_range(EXPOSE_KEYS, MeshSettings::EXPOSE_PORTS, "checks bypass their proxies"),
             merges_defaults: self.flag("enable_central_service_config").unwrap_or(true),
         }
     }
 
-    fn sidecar_ports(&self) -> Option<RangeInclusive<u16>> {
+    /// `None` if the range is empty or starts at 0. The warning about an empty one names the `consequence`.
+    fn port_range(
+        &self,
+        [min, max]: [&'static str; 2],
+        default: RangeInclusive<u16>,
+        consequence: &str,
+    ) -> Option<RangeInclusive<u16>> {
         let port = |key, default: u16| {
             let given = self.entry(key).and_then(|entry| entry.value.as_i64()).unwrap_or(default.into());
             self.nearest(key, given.max(0), 0..=u16::MAX.into()) as u16
         };
-        let (first, last) = MeshSettings::SIDECAR_PORTS.into_inner();
-        let first = port(MIN, first);
-        let last = port(MAX, last);
+        let first = port(min, *default.start());
+        let last = port(max, *default.end());
         if first > last {
-            let key = if self.entry(MIN).is_some() { MIN } else { MAX };
-            self.warn(
-                key,
-                format_args!("there are no ports from {first} to {last}, so each sidecar must name its own"),
-            );
+            let key = if self.entry(min).is_some() { min } else { max };
+            self.warn(key, format_args!("there are no ports from {first} to {last}, so {consequence}"));
         }
         (1..=last).contains(&first).then_some(first..=last)
     }

@@ -62,6 +62,7 @@ impl Machine {
             is_of_service,
             status,
             output,
+            exposed_port: None,
             successes: 0,
             failures: 0,
             run: None,
@@ -74,6 +75,7 @@ impl Machine {
             self.entry_is_new(sync::Entry::Check(id.clone()));
         }
         self.checks_of.entry(definition.service_id.as_str().into()).or_default().insert(id.clone());
+        self.exposed.check_changed(&definition);
         self.check_is_dirty(&id);
         self.start_check(now, &id, &definition);
         if source == Source::Api {
@@ -177,6 +179,7 @@ impl Machine {
     pub(super) fn remove_check(&mut self, now: u64, id: &Id) {
         self.unlink_check(id);
         let Some(entry) = self.checks.remove(id) else { return };
+        self.exposed.check_changed(&entry.definition);
         self.stop_inheriting(id);
         self.emit(Effect::Forget(StoreKey::Check(id.clone())));
         if self.keeps_statuses() || matches!(entry.definition.check, Check::Ttl(_)) {
@@ -262,8 +265,9 @@ impl Machine {
         }
     }
 
-    /// Starts the runs whose turn it is. Called after each event.
+    /// Updates the exposed checks, and starts the runs whose turn it is. Called after each event.
     pub fn start_runs(&mut self, now: u64) {
+        self.expose_checks();
         while let Some(turn) = self.turns.next(now, &self.settings) {
             // The check may have been removed or replaced while it waited.
             let Some(entry) = self.checks.get_mut(&turn.id).filter(|entry| entry.is_queued) else { continue };
@@ -271,8 +275,8 @@ impl Machine {
             self.turns.begin(now, self.runs_started, &entry.definition.check, &turn);
             entry.is_queued = false;
             entry.run = Some(self.runs_started);
-            let effect = Effect::Run { run: self.runs_started, check: entry.definition.clone() };
-            self.emit(effect);
+            let definition = entry.definition.clone();
+            self.emit(Effect::Run { run: self.runs_started, check: self.as_run(definition) });
         }
         match self.turns.next_free(&self.settings) {
             Some(at) => self.timers.set(Timer::Turn, at),

@@ -3,6 +3,7 @@
 //! - `services`: registering and removing;
 //! - `sidecars`, `proxies`: the ports of sidecars, and the central defaults of all proxies;
 //! - `checks`: when a check runs, how results change its status, and when a critical service is deregistered;
+//! - `exposed`: checks that go through a proxy;
 //! - `aliases`: checks that take over the health of others;
 //! - `sync`, `backlog`: what the catalog doesn't know yet;
 //! - `compare`: finding out by comparing everything;
@@ -19,6 +20,7 @@ mod aliases;
 mod backlog;
 mod checks;
 mod compare;
+mod exposed;
 mod inherit;
 mod proxies;
 mod resume;
@@ -43,6 +45,7 @@ use timers::{Timer, Timers};
 use turns::Turns;
 
 pub(crate) use aliases::health_of;
+pub use exposed::ExposedCheck;
 pub use proxies::{DefaultsQuery, ProxyState};
 pub use services::{Changed, Reason};
 pub(crate) use services::{maintenance_check, maintenance_of};
@@ -97,7 +100,7 @@ pub enum Effect {
     Forget(StoreKey),
     /// There is something to write to the catalog, or to compare.
     Sync,
-    /// A service changed. Wake the requests that wait for this.
+    /// A service changed, or the checks that a proxy exposes. Wake the requests that wait for this.
     ServicesChanged,
     /// Log the new status of a check, with the client that caused it.
     StatusChanged {
@@ -169,6 +172,8 @@ pub struct CheckEntry {
     pub status: CheckStatus,
     /// Its last output.
     pub output: String,
+    /// The port on which its service's proxy exposes it.
+    pub exposed_port: Option<u16>,
     /// The number of results in a row that were not critical.
     successes: u32,
     /// The number of results in a row that were critical.
@@ -225,6 +230,7 @@ pub struct Machine {
     /// Stored checks that were refused at the start. They stay on disk until they are deregistered.
     unrestored_checks: BTreeMap<Id, CheckDefinition>,
     proxies: BTreeMap<Id, proxies::Proxy>,
+    exposed: exposed::Exposed,
     has_mesh: bool,
     /// The definitions of files, while their sidecars wait for a mesh.
     awaiting_mesh: Option<(Vec<ServiceDefinition>, Vec<CheckDefinition>)>,
@@ -249,6 +255,7 @@ impl Machine {
             inheritance: settings.inherits_statuses.then(|| Inheritance::Catalog { known: BTreeSet::new() }),
             unrestored_checks: BTreeMap::new(),
             proxies: BTreeMap::new(),
+            exposed: exposed::Exposed::default(),
             settings,
             services: OrdMap::new(),
             checks: OrdMap::new(),

@@ -76,6 +76,7 @@ impl Machine {
         if state != proxy.state {
             entry.service.proxy = parts::read(state.merge.as_ref().map_or(own, |(_, merged)| merged.clone()));
             let id = Id::from(id);
+            self.exposed.service_changed(&id, Some(&entry.service));
             self.set_proxy_state(&id, state);
             self.service_is_dirty(&id);
             self.emit(Effect::ServicesChanged);

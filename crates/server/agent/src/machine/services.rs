@@ -91,6 +91,7 @@ impl Machine {
         let of_file = (source == Source::File).then(|| Box::new(definition.clone()));
         self.put_proxy(&id, &mut definition, source);
         let ServiceDefinition { service, checks, token, .. } = definition;
+        self.exposed.service_changed(&id, Some(&service));
         let is_same = self.services.get(&id).is_some_and(|entry| entry.service == service && entry.token == token);
         if self.services.insert(id.clone(), ServiceEntry { service, source, token, of_file }).is_none() {
             self.entry_is_new(Entry::Service(id.clone()));
@@ -121,6 +122,7 @@ impl Machine {
         }
         self.emit(Effect::Forget(StoreKey::Service(id.clone())));
         self.emit(Effect::ServicesChanged);
+        self.exposed.service_changed(&id, None);
         self.remove_proxy(&id);
         self.remove_sidecar_of(now, &id);
         self.refresh_aliases(now, &id);

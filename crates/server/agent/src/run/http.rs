@@ -23,10 +23,10 @@ use super::exchange::{self, Received};
 use super::output::Tail;
 use super::response_head::STATUS_HEADER;
 use super::tls::{Alpn, NO_TLS, TlsConfigs};
-use super::url::{self, Url};
 use super::{critical, dial};
 use crate::definition::Http;
 use crate::machine::RunResult;
+use crate::url::{self, Url};
 
 /// The most requests of one run, including redirects, as in Go.
 const REQUESTS_MAX: usize = 10;

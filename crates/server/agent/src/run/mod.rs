@@ -22,7 +22,6 @@ mod script;
 mod tcp;
 mod tls;
 mod udp;
-mod url;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -155,6 +155,7 @@ impl Machine {
             kind: definition.check.kind().to_owned(),
             interval: definition.interval_text.clone(),
             timeout: definition.timeout_text.clone(),
+            exposed_port: entry.exposed_port.map_or(0, i64::from),
             ..Check::default()
         }
     }

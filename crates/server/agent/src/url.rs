@@ -16,12 +16,12 @@ const QUERY: &AsciiSet = &percent::CONTROLS.add(b' ').add(b'"').add(b'<').add(b'
 
 /// A URL, or a reference to one: then it has no scheme, and perhaps no host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Url {
+pub(crate) struct Url {
     /// In lower case.
-    pub(super) scheme: String,
+    pub(crate) scheme: String,
     user: Option<User>,
     /// The host, and the port if there is one. An IPv6 address is in brackets.
-    pub(super) host: String,
+    pub(crate) host: String,
     /// Escaped.
     path: String,
     /// Escaped; without the question mark.
@@ -40,7 +40,7 @@ struct User {
 
 impl Url {
     /// Parses a URL or a reference.
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         if text.bytes().any(|byte| byte.is_ascii_control()) {
             return Err("net/url: invalid control character in URL".into());
         }
@@ -71,7 +71,7 @@ impl Url {
     }
 
     /// Resolves a reference found at this URL.
-    pub(super) fn join(&self, reference: &str) -> Result<Self, String> {
+    pub(crate) fn join(&self, reference: &str) -> Result<Self, String> {
         let mut to = Self::parse(reference)?;
         let is_elsewhere = !to.scheme.is_empty() || !to.host.is_empty();
         if to.scheme.is_empty() {
@@ -97,7 +97,7 @@ impl Url {
     }
 
     /// The target of a request: the path, with a slash in front, and the query.
-    pub(super) fn target(&self) -> String {
+    pub(crate) fn target(&self) -> String {
         let slash = if self.path.starts_with('/') { "" } else { "/" };
         match &self.query {
             Some(query) => format!("{slash}{}?{query}", self.path),
@@ -106,13 +106,13 @@ impl Url {
     }
 
     /// The host without its port and brackets.
-    pub(super) fn host_name(&self) -> &str {
+    pub(crate) fn host_name(&self) -> &str {
         let (host, _) = split_port(&self.host);
         host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
     }
 
     /// Host and port to connect to.
-    pub(super) fn address(&self, default_port: u16) -> String {
+    pub(crate) fn address(&self, default_port: u16) -> String {
         match split_port(&self.host) {
             (host, "" | ":") => format!("{host}:{default_port}"),
             _ => self.host.clone(),
@@ -120,7 +120,7 @@ impl Url {
     }
 
     /// User and password, joined as for HTTP's Basic scheme.
-    pub(super) fn login(&self) -> Option<Vec<u8>> {
+    pub(crate) fn login(&self) -> Option<Vec<u8>> {
         let user = self.user.as_ref()?;
         let mut login = unescaped(&user.name);
         login.push(b':');
@@ -129,7 +129,7 @@ impl Url {
     }
 
     /// The URL for the `Referer` header of the next request: without user and fragment.
-    pub(super) fn referrer(&self) -> String {
+    pub(crate) fn referrer(&self) -> String {
         Self { user: None, fragment: None, ..self.clone() }.to_string()
     }
 }
@@ -159,7 +159,7 @@ impl fmt::Display for Url {
 }
 
 /// A text that should be a URL, as it was written but without the password.
-pub(super) fn shown(text: &str) -> String {
+pub(crate) fn shown(text: &str) -> String {
     let hidden = || {
         let start = text.find("//")? + "//".len();
         let end = text[start..].find(['/', '?', '#']).map_or(text.len(), |length| start + length);
@@ -168,6 +168,14 @@ pub(super) fn shown(text: &str) -> String {
         Some(format!("{}:***{}", &text[..colon], &text[at..]))
     };
     hidden().unwrap_or_else(|| text.to_owned())
+}
+
+/// A URL as it was written, but with a different host and port.
+pub(crate) fn with_address(text: &str, address: &str) -> String {
+    let Some((scheme, rest)) = text.split_once("//") else { return text.to_owned() };
+    let (authority, target) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    let user = authority.rfind('@').map_or("", |at| &authority[..=at]);
+    format!("{scheme}//{user}{address}{target}")
 }
 
 /// The part before the first `mark`, and the part after it if there is one.
