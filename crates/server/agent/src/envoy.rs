@@ -37,10 +37,8 @@ impl ServiceDefinition {
 fn keys(kind: &str, proxy: &str) -> impl Iterator<Item = &'static str> + use<> {
     let proxy = Kept::<ConnectProxy>::from_text(proxy).part().unwrap_or_default();
     let keys = [
-        ("kind", kind.ends_with("-gateway")),
+        ("kind", kind == "api-gateway"),
         ("proxy.envoy_extensions", !proxy.envoy_extensions.is_empty()),
-        ("proxy.mode", proxy.mode.as_str() == "transparent"),
-        ("proxy.transparent_proxy", proxy.transparent_proxy != Default::default()),
         ("proxy.upstreams.destination_peer", proxy.upstreams.iter().any(|it| !it.destination_peer.is_empty())),
     ];
     keys.into_iter().filter_map(|(key, is_given)| is_given.then_some(key))

@@ -102,3 +102,21 @@ async fn defaults_are_followed_and_survive_a_restart() {
     let services = |agent: &Agent| agent.services().0.values().map(|entry| entry.service.clone()).collect::<Vec<_>>();
     assert_eq!(services(&restart(&agent, &disk, &["a"]).await), services(&agent));
 }
+
+#[tokio::test]
+async fn gateways_get_the_defaults_of_proxies() {
+    let catalog = mesh();
+    catalog.with(|held| held.defaults = r#"{"Global":{"Config":{"a":1,"b":1}}}"#);
+    let of_file = service(r#"{"Name":"door","Kind":"ingress-gateway"}"#).try_into().unwrap();
+    let agent = start(&disk(), &catalog, vec![of_file], Vec::new());
+    let body = r#"{"Name":"edge","Kind":"mesh-gateway","Port":1,"Proxy":{"Config":{"b":2}}}"#;
+    agent.register_service(service(body), false).await.unwrap();
+    let config = |held: &Held, id: &str| {
+        let proxy = held.services.get(id).and_then(|service| quorate_json::value(service.proxy.json()).ok());
+        proxy.unwrap_or_default()["Config"].take()
+    };
+    let expected = [serde_json::json!({"a": 1, "b": 1}), serde_json::json!({"a": 1, "b": 2})];
+    catalog.until("the defaults", |held| ["door", "edge"].map(|id| config(held, id)) == expected).await;
+    catalog.with(|held| held.defaults = "{}");
+    catalog.until("no defaults", |held| held.services["door"].proxy.json().is_empty()).await;
+}

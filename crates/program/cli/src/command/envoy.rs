@@ -1,6 +1,7 @@
 //! `connect envoy`: makes Envoy's bootstrap configuration, and becomes that Envoy.
 
 mod bootstrap;
+mod gateway;
 mod statistics;
 mod xds;
 
@@ -17,34 +18,45 @@ use quorate_mesh::Tree as _;
 use rustix::fs::{MemfdFlags, memfd_create};
 use serde_json::Value;
 
+use self::gateway::Gateway;
 use super::connect::get;
-use super::output::{Failure, print_raw};
+use super::output::{Failure, print, print_raw};
 use crate::flags::EnvoyFlags;
+
+/// The kinds of services that Envoy can be.
+const KINDS: [&str; 4] = ["connect-proxy", "mesh-gateway", "ingress-gateway", "terminating-gateway"];
 
 /// With one of these, the caller is managing hot restarts.
 const RESTART_OPTIONS: [&str; 4] =
     ["--restart-epoch", "--hot-restart-version", "--drain-time-s", "--parent-shutdown-time-s"];
 
 pub(super) async fn run(flags: &EnvoyFlags) -> Result<(), Failure> {
-    let unserved = &flags.unserved;
-    if given(&unserved.gateway).is_some() || [unserved.mesh_gateway, unserved.register].contains(&Some(true)) {
-        return Err(Failure::new("Gateways are not supported: Quorate configures Envoy only as a sidecar"));
-    }
-    if given(&unserved.node_name).is_some() {
+    if given(&flags.unserved.node_name).is_some() {
         return Err(Failure::new("-node-name is not supported: a proxy must be registered with its own agent"));
     }
+    let mut gateway = Gateway::of(&flags.gateway).map_err(Failure::new)?;
     let client = flags.agent.client().await?;
-    let id = proxy_id(flags, &client).await?;
+    let id = proxy_id(flags, gateway.as_mut(), &client).await?;
+    if let Some(gateway) = gateway.as_ref().filter(|_| flags.gateway.register == Some(true)) {
+        gateway.register(&client, &id).await?;
+        // With -bootstrap, the output is only JSON.
+        if flags.bootstrap != Some(true) {
+            print(format!("Registered service: {}", gateway.service))?;
+        }
+    }
     let failed = "failed fetch proxy config from local agent";
     let mut proxy: Value = get(&client, &format!("/v1/agent/service/{id}"), &[], &Query::default(), failed).await?;
-    if proxy.text("Kind") != "connect-proxy" {
-        return Err(Failure::new(format!("The service {id:?} is not a sidecar proxy")));
+    if !KINDS.contains(&proxy.text("Kind")) {
+        return Err(Failure::new(format!(
+            "The service {id:?} is not a sidecar proxy, or a mesh, ingress or terminating gateway"
+        )));
     }
     if flags.no_central_config == Some(true) {
         proxy["Proxy"].unset("Config");
     }
     let agent = xds::Agent::find(flags, &client).await?;
-    let config = bootstrap::of(flags, &proxy, &agent).map_err(Failure::of("Error generating bootstrap config"))?;
+    let config = bootstrap::of(flags, gateway.as_ref(), &proxy, &agent)
+        .map_err(Failure::of("Error generating bootstrap config"))?;
     if flags.bootstrap == Some(true) {
         return print_raw(format!("{config:#}"));
     }
@@ -61,14 +73,23 @@ fn or_variable(flag: &Option<String>, name: &str) -> Option<String> {
     given(flag).map(str::to_owned).or_else(|| input::variable(name))
 }
 
-async fn proxy_id(flags: &EnvoyFlags, client: &Client) -> Result<String, Failure> {
+async fn proxy_id(flags: &EnvoyFlags, gateway: Option<&mut Gateway>, client: &Client) -> Result<String, Failure> {
     if let Some(id) = or_variable(&flags.proxy_id, "CONNECT_PROXY_ID") {
         return Ok(id);
     }
-    let service = or_variable(&flags.sidecar_for, "CONNECT_SIDECAR_FOR");
-    let service =
-        service.ok_or_else(|| Failure::new("No proxy ID specified. One of -proxy-id or -sidecar-for is required"))?;
-    quorate_proxy::sidecar_of(client, &service).await.map_err(|error| Failure::new(error.to_string()))
+    if let Some(service) = or_variable(&flags.sidecar_for, "CONNECT_SIDECAR_FOR") {
+        return quorate_proxy::sidecar_of(client, &service).await.map_err(|error| Failure::new(error.to_string()));
+    }
+    match gateway {
+        Some(gateway) if flags.gateway.register == Some(true) => Ok(gateway.service.clone()),
+        Some(gateway) => gateway.find(client).await,
+        None => Err(Failure::new("No proxy ID specified. One of -proxy-id, -sidecar-for, or -gateway is required")),
+    }
+}
+
+/// The service that a proxy's calls come from: the one behind a sidecar, or the gateway itself.
+fn source_service(proxy: &Value) -> &str {
+    proxy["Proxy"].text_or("DestinationServiceName", proxy.text("Service"))
 }
 
 /// The configuration has the token, so it is in no file and on no command line.
@@ -90,4 +111,47 @@ fn become_envoy(flags: &EnvoyFlags, config: &Value) -> std::io::Result<std::conv
 fn fragments(settings: &Value, key: &str) -> Result<Vec<Value>, String> {
     let list = format!("[{}]", settings.text(key).trim().trim_end_matches(','));
     quorate_json::from_str(&list).map_err(|error| format!("{key}: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::flags::{self, ConnectCommand};
+
+    pub(super) fn flags(line: &str) -> EnvoyFlags {
+        let words = ["connect", "envoy", "-admin-bind=127.0.0.1:19000"].into_iter().chain(line.split(' '));
+        let Ok(flags::Command::Connect(ConnectCommand::Envoy(flags))) = flags::parse(words.map(Into::into)) else {
+            panic!("{line}")
+        };
+        *flags
+    }
+
+    fn config(line: &str, proxy: &Value) -> Result<Value, String> {
+        let flags = flags(line);
+        let agent = xds::Agent { address: xds::socket_address("127.0.0.1:8502")?, tls: None, token: "secret".into() };
+        bootstrap::of(&flags, Gateway::of(&flags.gateway)?.as_ref(), proxy, &agent)
+    }
+
+    #[test]
+    fn an_ingress_has_its_own_name_and_serves_its_readiness() {
+        let proxy = json!({"ID": "door-1", "Service": "door", "Kind": "ingress-gateway"});
+        let config = config("-gateway=ingress -service=front -address=:9000", &proxy).unwrap();
+        assert_eq!([config["node"].text("id"), config["node"].text("cluster")], ["door-1", "front"]);
+        let tags = &config["stats_config"]["stats_tags"];
+        assert_eq!(tags[0], json!({"tag_name": "local_cluster", "fixed_value": "front"}));
+        assert_eq!(tags[1], json!({"tag_name": "consul.source.service", "fixed_value": "door"}));
+        let listener = &config["static_resources"]["listeners"][0];
+        assert_eq!(listener["name"], "envoy_ready_listener");
+        assert_eq!(listener["address"]["socket_address"], json!({"address": "127.0.0.1", "port_value": 9000}));
+    }
+
+    #[test]
+    fn a_sidecar_ignores_the_flags_of_gateways() {
+        let proxy = json!({"ID": "p", "Service": "p", "Proxy": {"DestinationServiceName": "web"}});
+        let config = config("-address=nonsense -service=other", &proxy).unwrap();
+        assert_eq!(config["node"]["cluster"], "web");
+        assert_eq!(config["static_resources"]["listeners"], json!([]));
+    }
 }

@@ -10,9 +10,11 @@ pub(crate) enum ConnectCommand {
     /// Shows and changes the CA that issues certificates to services.
     #[command(subcommand, after_help = "Example: quorate connect ca get-config")]
     Ca(Box<ConnectCaCommand>),
-    /// Runs Envoy as a sidecar. Its token needs service:write on that service, and must be able to read its upstreams.
+    /// Runs Envoy as a sidecar or a gateway. Its token needs service:write on that service, and must be able to read its
+    /// upstreams.
     #[command(after_help = "Examples: quorate connect envoy -sidecar-for=web\n          \
         quorate connect envoy -sidecar-for=db -admin-bind=localhost:19001 -- --log-level debug\n          \
+        quorate connect envoy -gateway=mesh -register -address=10.0.0.5:8443 -wan-address=192.0.2.5:8443\n          \
         quorate connect envoy -proxy-id=web-sidecar-proxy -bootstrap >envoy.json")]
     #[command(override_usage = "quorate connect envoy [OPTIONS] [-- ENVOY_OPTIONS]")]
     Envoy(Box<EnvoyFlags>),

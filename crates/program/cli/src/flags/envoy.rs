@@ -22,7 +22,7 @@ pub(crate) struct EnvoyFlags {
     /// The program to run.
     #[arg(long, default_value = "envoy", value_name = "FILE")]
     pub(crate) envoy_binary: PathBuf,
-    /// Where Envoy serves its admin API. Whoever reaches that controls the proxy.
+    /// Where Envoy serves its admin API. Anyone who can reach it controls the proxy.
     #[arg(long, default_value = "localhost:19000", value_name = "HOST:PORT")]
     pub(crate) admin_bind: String,
     /// Where Envoy logs requests to its admin API; by default nowhere.
@@ -51,6 +51,8 @@ pub(crate) struct EnvoyFlags {
     #[arg(long, value_parser = go_port, value_name = "PORT")]
     pub(crate) envoy_ready_bind_port: Option<u16>,
     #[command(flatten)]
+    pub(crate) gateway: GatewayFlags,
+    #[command(flatten)]
     pub(crate) prometheus: PrometheusFlags,
     #[command(flatten)]
     pub(crate) unserved: UnservedFlags,
@@ -58,6 +60,39 @@ pub(crate) struct EnvoyFlags {
     pub(crate) agent: AgentFlags,
     #[arg(hide = true)]
     pub(crate) arguments: Vec<OsString>,
+}
+
+/// Which gateway to run, and how to register it. As in Consul, a sidecar ignores the addresses: Nomad always passes one.
+#[derive(Debug, Args)]
+pub(crate) struct GatewayFlags {
+    /// Run a gateway: mesh, ingress or terminating. Without -proxy-id or -register, the agent must have exactly one.
+    #[arg(long, value_name = "KIND")]
+    pub(crate) gateway: Option<String>,
+    /// Register the gateway first, with a TCP check of its address.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) register: Option<bool>,
+    /// The gateway's name, and its ID unless -proxy-id is given; default KIND-gateway.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) service: Option<String>,
+    /// The gateway's address in its datacenter; default port 8443 of the node. An ingress serves /ready there. Like the
+    /// next two flags, it takes address templates.
+    #[arg(long, value_name = "HOST:PORT")]
+    pub(crate) address: Option<String>,
+    /// The gateway's address for other datacenters.
+    #[arg(long, value_name = "HOST:PORT")]
+    pub(crate) wan_address: Option<String>,
+    /// Listen here instead of on those addresses. May be repeated.
+    #[arg(long, value_name = "NAME=IP:PORT")]
+    pub(crate) bind_address: Vec<String>,
+    /// Deregister the gateway when its check has failed for this long.
+    #[arg(long, default_value = "6h", value_name = "DURATION")]
+    pub(crate) deregister_after_critical: String,
+    // The old spelling of -gateway=mesh.
+    #[arg(long, hide = true, value_parser = go_bool)]
+    pub(crate) mesh_gateway: Option<bool>,
+    // Refused for a gateway.
+    #[arg(long, hide = true, value_parser = go_bool)]
+    pub(crate) expose_servers: Option<bool>,
 }
 
 /// How `envoy_prometheus_bind_addr` is served.
@@ -83,20 +118,13 @@ pub(crate) struct PrometheusFlags {
     pub(crate) prometheus_ca_path: Option<String>,
 }
 
-/// Consul's other flags. Those for gateways and consul-dataplane are refused.
+/// Consul's other flags. The one for consul-dataplane is refused, and the rest change nothing.
 #[derive(Debug, Args)]
 pub(crate) struct UnservedFlags {
     #[arg(long, hide = true)]
-    pub(crate) gateway: Option<String>,
-    #[arg(long, hide = true, value_parser = go_bool)]
-    pub(crate) mesh_gateway: Option<bool>,
-    #[arg(long, hide = true, value_parser = go_bool)]
-    pub(crate) register: Option<bool>,
-    #[arg(long, hide = true)]
     pub(crate) node_name: Option<String>,
-    // As in Consul, these mean nothing for a sidecar. Nomad always passes the first.
-    #[arg(long, hide = true, aliases = ["wan-address", "bind-address", "service", "deregister-after-critical", "envoy-version"])]
-    address: Option<String>,
-    #[arg(long, hide = true, value_parser = go_bool, aliases = ["enable-config-gen-logging", "ignore-envoy-compatibility"])]
-    expose_servers: Option<bool>,
+    #[arg(long, hide = true)]
+    envoy_version: Option<String>,
+    #[arg(long, hide = true, value_parser = go_bool, alias = "ignore-envoy-compatibility")]
+    enable_config_gen_logging: Option<bool>,
 }

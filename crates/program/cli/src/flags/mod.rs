@@ -43,7 +43,7 @@ pub(crate) use self::debug::DebugFlags;
 pub(crate) use self::demo::DemoFlags;
 pub(crate) use self::doctor::DoctorFlags;
 pub(crate) use self::entries::*;
-pub(crate) use self::envoy::EnvoyFlags;
+pub(crate) use self::envoy::{EnvoyFlags, GatewayFlags};
 pub(crate) use self::explain::*;
 pub(crate) use self::failover::*;
 use self::go_style::Rewritten;

@@ -23,7 +23,7 @@ pub struct InterfaceAddress {
 }
 
 /// The addresses of this machine, in the order of its interfaces.
-pub(crate) fn of_this_machine() -> Addresses {
+pub fn of_this_machine() -> Addresses {
     let Ok(found) = nix::ifaddrs::getifaddrs() else { return Vec::new() };
     let default = default_interface();
     // The interfaces themselves come first, in their order; their addresses follow by family.

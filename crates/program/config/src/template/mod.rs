@@ -40,7 +40,7 @@ pub(crate) fn is_template(text: &str) -> bool {
 
 /// The string that a template gives on a machine with these addresses. An error is the end of a sentence about the
 /// template.
-pub(crate) fn expand(template: &str, addresses: &[InterfaceAddress]) -> Result<String, String> {
+pub fn expand(template: &str, addresses: &[InterfaceAddress]) -> Result<String, String> {
     let mut expanded = String::new();
     for part in grammar::parse(template)? {
         match part {

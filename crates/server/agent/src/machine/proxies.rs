@@ -1,4 +1,5 @@
-//! What the agent adds to the registration of a proxy: the central defaults of its destination, and a sidecar's port.
+//! What the agent adds to the registration of a proxy: the central defaults of its destination, and a sidecar's port. A
+//! gateway is its own destination.
 //!
 //! Both are stored, so that a proxy is configured as before when its agent restarts, even if no server can be reached.
 
@@ -18,7 +19,7 @@ pub struct ProxyState {
 /// Which defaults apply to a proxy, and who asks for them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DefaultsQuery {
-    /// The service behind the proxy.
+    /// The service behind the proxy, or the name of the gateway.
     pub destination: String,
     /// The services that the proxy connects to.
     pub upstreams: Vec<String>,
@@ -86,7 +87,7 @@ impl Machine {
     /// Merges the known defaults into a service that is being registered, and follows them from now on.
     pub(super) fn put_proxy(&mut self, id: &Id, definition: &mut ServiceDefinition, source: Source) {
         let ServiceDefinition { service, token, is_sidecar, .. } = definition;
-        let destination = service.proxy_destination().filter(|_| self.settings.mesh.merges_defaults);
+        let destination = defaults_name(service).filter(|_| self.settings.mesh.merges_defaults);
         if destination.is_none() && !*is_sidecar {
             return self.remove_proxy(id);
         }
@@ -149,7 +150,15 @@ impl Machine {
     }
 }
 
+/// The name whose defaults a service gets, if it is a proxy or a gateway.
+fn defaults_name(service: &Service) -> Option<String> {
+    let is_gateway = matches!(&*service.kind, "mesh-gateway" | "ingress-gateway" | "terminating-gateway");
+    if is_gateway { Some(service.name.clone()) } else { service.proxy_destination() }
+}
+
 fn merge(defaults: &str, own: &str) -> Option<(String, String)> {
-    let merged = quorate_mesh::merge_defaults(defaults, own);
-    (merged != own).then(|| (own.to_owned(), merged))
+    // A gateway needs no `Proxy` of its own.
+    let given = if own.is_empty() { "{}" } else { own };
+    let merged = quorate_mesh::merge_defaults(defaults, given);
+    (merged != given).then(|| (own.to_owned(), merged))
 }

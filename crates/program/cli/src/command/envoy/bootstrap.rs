@@ -5,6 +5,7 @@ use std::path::Path;
 use quorate_mesh::Tree as _;
 use serde_json::{Value, json};
 
+use super::gateway::Gateway;
 use super::xds::{Agent, key_pair, socket_address, trusted};
 use super::{fragments, given, statistics};
 use crate::flags::EnvoyFlags;
@@ -14,7 +15,7 @@ const ADMIN: &str = "self_admin";
 const BACKEND: &str = "prometheus_backend";
 
 /// `proxy` is the agent's answer about the proxy's registration.
-pub(super) fn of(flags: &EnvoyFlags, proxy: &Value, agent: &Agent) -> Result<Value, String> {
+pub(super) fn of(flags: &EnvoyFlags, gateway: Option<&Gateway>, proxy: &Value, agent: &Agent) -> Result<Value, String> {
     let settings = &proxy["Proxy"]["Config"];
     if settings.has("envoy_bootstrap_json_tpl") {
         return Err(
@@ -23,7 +24,8 @@ pub(super) fn of(flags: &EnvoyFlags, proxy: &Value, agent: &Agent) -> Result<Val
         );
     }
     let admin = socket_address(&flags.admin_bind).map_err(|error| format!("-admin-bind: {error}"))?;
-    let mut listeners = own_listeners(flags, settings)?;
+    let own_name = gateway.map_or(proxy.text("ID"), |gateway| &gateway.service);
+    let mut listeners = own_listeners(flags, gateway, settings)?;
     let mut clusters = vec![agent_cluster(agent)];
     clusters.extend((!listeners.is_empty()).then(|| cluster(ADMIN, &admin)));
     if let Some(port) = flags.prometheus.prometheus_backend_port {
@@ -39,7 +41,7 @@ pub(super) fn of(flags: &EnvoyFlags, proxy: &Value, agent: &Agent) -> Result<Val
     let mut config = json!({
         "admin": {"address": admin},
         "node": {
-            "id": proxy["ID"], "cluster": proxy["Proxy"]["DestinationServiceName"],
+            "id": proxy["ID"], "cluster": proxy["Proxy"].text_or("DestinationServiceName", own_name),
             "metadata": {"namespace": "default", "partition": "default"},
         },
         // Intentions are regular expressions, which exceed the default.
@@ -91,13 +93,15 @@ fn agent_cluster(agent: &Agent) -> Value {
 }
 
 /// The listeners that open a part of the admin API.
-fn own_listeners(flags: &EnvoyFlags, settings: &Value) -> Result<Vec<Value>, String> {
+fn own_listeners(flags: &EnvoyFlags, gateway: Option<&Gateway>, settings: &Value) -> Result<Vec<Value>, String> {
     let prometheus = &flags.prometheus;
     let backend = if prometheus.prometheus_backend_port.is_some() { BACKEND } else { ADMIN };
     let ready = match given(&flags.envoy_ready_bind_address).zip(flags.envoy_ready_bind_port) {
         Some((host, port)) if host.contains(':') => format!("[{host}]:{port}"),
         Some((host, port)) => format!("{host}:{port}"),
-        None => settings.text("envoy_ready_bind_addr").to_owned(),
+        None => {
+            gateway.and_then(Gateway::ready_address).unwrap_or_else(|| settings.text("envoy_ready_bind_addr").into())
+        }
     };
     let route =
         |condition, cluster, path| json!({"match": condition, "route": {"cluster": cluster, "prefix_rewrite": path}});

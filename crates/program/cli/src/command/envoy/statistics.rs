@@ -4,8 +4,8 @@ use quorate_config::input;
 use quorate_mesh::Tree as _;
 use serde_json::{Value, json};
 
-use super::fragments;
 use super::xds::socket_address;
+use super::{fragments, source_service};
 use crate::flags::EnvoyFlags;
 
 /// The parts of a cluster's name, each with what ends it. Those with a question mark may be missing.
@@ -19,7 +19,7 @@ const CLUSTER: [(&str, &str); 8] = [
     ("routing_type", "."),
     ("trust_domain", "."),
 ];
-/// The same for the statistics of an upstream's listener.
+/// The parts of the prefix of an upstream listener's statistics, each with what ends it.
 const UPSTREAM: [(&str, &str); 4] = [("service", "."), ("namespace", ".?"), ("partition", ".?"), ("datacenter", ".")];
 
 /// `proxy` is the agent's answer about the proxy's registration.
@@ -30,7 +30,8 @@ pub(super) fn add(config: &mut Value, flags: &EnvoyFlags, proxy: &Value) -> Resu
     sinks.extend(sink(settings, "envoy_dogstatsd_url", "dog_statsd", "DogStatsdSink")?);
     config.fill("stats_sinks", sinks.into());
     config.fill("stats_flush_interval", settings["envoy_stats_flush_interval"].clone());
-    let usual = || json!({"stats_tags": tags(flags, proxy), "use_all_default_tags": true});
+    let cluster = config["node"].text("cluster").to_owned();
+    let usual = || json!({"stats_tags": tags(flags, &cluster, proxy), "use_all_default_tags": true});
     config.set("stats_config", fragments(settings, "envoy_stats_config_json")?.pop().unwrap_or_else(usual));
     Ok(())
 }
@@ -55,15 +56,14 @@ fn sink(settings: &Value, key: &str, name: &str, message: &str) -> Result<Option
 }
 
 /// Of several with one name, the user's counts.
-fn tags(flags: &EnvoyFlags, proxy: &Value) -> Vec<Value> {
-    let service = proxy["Proxy"].text("DestinationServiceName");
+fn tags(flags: &EnvoyFlags, cluster: &str, proxy: &Value) -> Vec<Value> {
     let own = proxy["Proxy"]["Config"]
         .texts("envoy_stats_tags")
         .into_iter()
         .map(|tag| tag.split_once('=').unwrap_or((tag, "1")));
     let fixed = own.chain([
-        ("local_cluster", service),
-        ("consul.source.service", service),
+        ("local_cluster", cluster),
+        ("consul.source.service", source_service(proxy)),
         ("consul.source.namespace", "default"),
         ("consul.source.partition", "default"),
         ("consul.source.datacenter", proxy.text("Datacenter")),

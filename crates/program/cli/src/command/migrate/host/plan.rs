@@ -217,15 +217,14 @@ fn capabilities(program: &Path) -> Option<Vec<u8>> {
     Some(bytes[..length].to_vec())
 }
 
-/// Whether an Envoy with this registration needs more than Quorate's sidecars get.
+/// Whether an Envoy with this registration needs more than Quorate serves.
 fn is_unserved(service: &serde_json::Value) -> bool {
     use quorate_mesh::Tree as _;
     let proxy = &service["Proxy"];
-    !matches!(service.text("Kind"), "" | "connect-proxy")
-        || proxy.text("Mode") == "transparent"
+    service.text("Kind") == "api-gateway"
+        || service["Meta"].has("consul-wan-federation")
         || proxy.text("MutualTLSMode") == "permissive"
         || proxy.has("EnvoyExtensions")
-        || proxy["Expose"].has("Checks")
         || proxy["Config"].has("envoy_bootstrap_json_tpl")
         || proxy.items("Upstreams").iter().any(|upstream| upstream.has("DestinationPeer"))
 }
