@@ -65,7 +65,7 @@ pub(super) async fn run(flags: &EnvoyFlags) -> Result<(), Failure> {
 }
 
 /// In Go, an empty flag is the same as none.
-fn given(flag: &Option<String>) -> Option<&str> {
+pub(super) fn given(flag: &Option<String>) -> Option<&str> {
     flag.as_deref().filter(|text| !text.is_empty())
 }
 

@@ -36,6 +36,7 @@ mod operator;
 mod output;
 mod progress;
 mod proxy;
+mod redirect;
 mod rtt;
 mod services;
 mod session;
@@ -91,6 +92,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Connect(ConnectCommand::Ca(command)) => connect_ca::run(*command).await,
         Command::Connect(ConnectCommand::Envoy(flags)) => Box::pin(envoy::run(&flags)).await,
         Command::Connect(ConnectCommand::Proxy(flags)) => Box::pin(proxy::run(*flags, agent)).await,
+        Command::Connect(ConnectCommand::RedirectTraffic(flags)) => Box::pin(redirect::run(&flags)).await,
         Command::Debug(flags) => debug::debug(flags).await,
         Command::Demo(flags) => demo::demo(flags).await,
         Command::Doctor(flags) => doctor::doctor(flags).await,

@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 
-use super::{ConnectCaCommand, EnvoyFlags, ProxyFlags};
+use super::{ConnectCaCommand, EnvoyFlags, ProxyFlags, RedirectFlags};
 
 /// What to do with service identities.
 #[derive(Debug, Subcommand)]
@@ -23,4 +23,10 @@ pub(crate) enum ConnectCommand {
         quorate connect proxy -service=web -upstream=db:9191\n          \
         quorate connect proxy -service=db -service-addr=127.0.0.1:5432 -listen=:8443 -register")]
     Proxy(Box<ProxyFlags>),
+    /// Sends all TCP over IPv4 through a transparent proxy, with iptables. A second run replaces the rules of the first.
+    #[command(
+        after_help = "Examples: quorate connect redirect-traffic -proxy-uid=1234 -proxy-id=web-sidecar-proxy\n          \
+        quorate connect redirect-traffic -proxy-uid=1234 -proxy-inbound-port=20000 -exclude-inbound-port=22"
+    )]
+    RedirectTraffic(Box<RedirectFlags>),
 }

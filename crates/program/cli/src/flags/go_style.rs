@@ -37,7 +37,7 @@ impl Misuse {
 }
 
 /// Commands of Consul that Quorate leaves out.
-const MISSING_COMMANDS: &[&str] = &["connect expose", "connect redirect-traffic", "peering", "troubleshoot"];
+const MISSING_COMMANDS: &[&str] = &["connect expose", "peering", "troubleshoot"];
 
 /// A command line for clap.
 pub(super) struct Rewritten {
