@@ -3,6 +3,7 @@
 mod bootstrap;
 mod gateway;
 mod statistics;
+mod template;
 mod xds;
 
 use std::ffi::OsString;
@@ -145,6 +146,20 @@ mod tests {
         let listener = &config["static_resources"]["listeners"][0];
         assert_eq!(listener["name"], "envoy_ready_listener");
         assert_eq!(listener["address"]["socket_address"], json!({"address": "127.0.0.1", "port_value": 9000}));
+    }
+
+    #[test]
+    fn a_template_replaces_the_configuration() {
+        let template = r#"{
+            "node": "{{ .ProxyID }} {{ .ProxyCluster }} {{ .Token }}", "admin": {{ .AdminBindPort }},
+            "{{ .LocalAgentClusterName }}": "{{ if .AgentSocket }}pipe{{ else }}{{ .AgentAddress }}:{{ .AgentPort }}{{ end }}",
+            "clusters": [{{ .StaticClustersJSON }}] {{- if .StatsSinksJSON }}, "sinks": {{ .StatsSinksJSON }}{{ end }}
+        }"#;
+        let settings =
+            json!({"envoy_bootstrap_json_tpl": template, "envoy_extra_static_clusters_json": r#"{"a":1},{"b":2}"#});
+        let proxy = json!({"ID": "p", "Proxy": {"DestinationServiceName": "web", "Config": settings}});
+        let expected = json!({"node": "p web secret", "admin": 19000, "local_agent": "127.0.0.1:8502", "clusters": [{"a": 1}, {"b": 2}]});
+        assert_eq!(config("-bootstrap", &proxy).unwrap(), expected);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::gateway::Gateway;
 use super::xds::{Agent, key_pair, socket_address, trusted};
-use super::{fragments, given, statistics};
+use super::{fragments, given, statistics, template};
 use crate::flags::EnvoyFlags;
 
 const AGENT: &str = "local_agent";
@@ -16,13 +16,19 @@ const BACKEND: &str = "prometheus_backend";
 
 /// `proxy` is the agent's answer about the proxy's registration.
 pub(super) fn of(flags: &EnvoyFlags, gateway: Option<&Gateway>, proxy: &Value, agent: &Agent) -> Result<Value, String> {
+    let usual = usual(flags, gateway, proxy, agent)?;
+    let key = "envoy_bootstrap_json_tpl";
+    let text = match proxy["Proxy"]["Config"].text(key) {
+        "" => return Ok(usual),
+        text => template::render(text, &template::fields(flags, proxy, agent, &usual)),
+    };
+    let text = text.map_err(|error| format!("{key}: {error}"))?;
+    quorate_json::from_str(&text).map_err(|error| format!("{key} does not give JSON: {error}"))
+}
+
+/// The configuration of a proxy that has no template.
+fn usual(flags: &EnvoyFlags, gateway: Option<&Gateway>, proxy: &Value, agent: &Agent) -> Result<Value, String> {
     let settings = &proxy["Proxy"]["Config"];
-    if settings.has("envoy_bootstrap_json_tpl") {
-        return Err(
-            "envoy_bootstrap_json_tpl is not supported; edit the output of -bootstrap -no-central-config instead"
-                .into(),
-        );
-    }
     let admin = socket_address(&flags.admin_bind).map_err(|error| format!("-admin-bind: {error}"))?;
     let own_name = gateway.map_or(proxy.text("ID"), |gateway| &gateway.service);
     let mut listeners = own_listeners(flags, gateway, settings)?;

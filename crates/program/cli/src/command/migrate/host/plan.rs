@@ -225,6 +225,5 @@ fn is_unserved(service: &serde_json::Value) -> bool {
         || service["Meta"].has("consul-wan-federation")
         || proxy.text("MutualTLSMode") == "permissive"
         || proxy.has("EnvoyExtensions")
-        || proxy["Config"].has("envoy_bootstrap_json_tpl")
         || proxy.items("Upstreams").iter().any(|upstream| upstream.has("DestinationPeer"))
 }
