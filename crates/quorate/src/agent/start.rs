@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use quorate_base::metrics::Registry;
 use quorate_base::{Host, MemoryDisk};
-use quorate_http::Server;
+use quorate_http::{Local, Server};
 use quorate_node::{AgentSetup, Cluster, Config, Handle};
 use quorate_protocol::{Consistency, NodeId, StatusFreshness, calls};
 use tokio::sync::watch;
@@ -37,6 +37,7 @@ use super::{
     last_seen, lease, listening, local, measure, open_files, peers_file, preflight, reload, telemetry,
 };
 use crate::BUILD;
+use crate::logging::Log;
 use quorate_config::settings::Mode;
 use quorate_config::version;
 use quorate_config::{Configuration, Purpose, Settings};
@@ -99,40 +100,37 @@ impl<'a> Sockets<'a> {
     }
 }
 
+/// What every part of an agent is started with.
+struct Base {
+    host: Host,
+    directory: PathBuf,
+    id: NodeId,
+    metrics: Registry,
+    tokens: Arc<Tokens>,
+    needed_files: Arc<NeededFiles>,
+    /// The limit on open files.
+    file_limit: Option<u64>,
+}
+
 /// Starts all parts of the agent. If it is dropped halfway, nothing was acknowledged yet.
 pub(super) async fn start(configuration: Configuration, program: local::Program) -> anyhow::Result<Running> {
     preflight::check(&configuration.settings, Purpose::Start)?;
     let adopted = consul::take_over(&configuration.settings, &Host::real())?;
     let (configuration, node_tls, enrolled) = prepare(configuration).await?;
     let settings = &configuration.settings;
-    let file_limit = open_files::raise_limit();
-    let (host, directory) = storage(settings);
-    let needed_files = NeededFiles::new(host.disk.clone(), &directory);
-    let host = Host { disk: needed_files.clone(), ..host };
-    let identity = Identity::of(settings, &host, &directory)?;
-    let Sockets { http_thread, http, tls, dns, failover, lease, ports, files } =
-        Sockets::open(settings, &host, &directory)?;
-    if let (Mode::Disk(directory), None) = (&settings.mode, &adopted) {
-        data_directory::prepare(&host, directory).with_context(|| format!("data directory {}", directory.display()))?;
-    }
-    let id = identity.keep(&host, &directory)?;
     let log = program.log.clone();
-    log.print(&banner::of(settings, id, &ports));
-    info!(version = version::QUORATE, revision = BUILD.revision, node = settings.node.name, %id, data = banner::data(settings), "starting");
-    let metrics = Registry::new(host.wall.now_ms());
-    let tokens = Tokens::load(&settings.acl, &host, &directory)?;
-    let (node, cluster, consul) =
-        start_node(settings, id, &directory, &host, &metrics, (&ports, node_tls.clone()), &tokens).await?;
+    let (base, Sockets { http_thread, http, tls, dns, failover, lease, ports, files }) =
+        claim(settings, adopted.as_ref(), &log)?;
+    let Base { host, directory, metrics, .. } = &base;
+
+    let (node, cluster, consul) = start_node(settings, &base, &ports, node_tls.clone()).await?;
     host.spawn(config_entries::bootstrap(node.clone(), settings.entries.bootstrap.clone()));
-    measure::register(&metrics, &node, tls.clone());
-    log.count_losses(&metrics);
-    let panicked = metrics.counter("quorate.requests.panicked");
-    quorate_base::panics::after_contained(move || panicked.increment());
+    register_metrics(metrics, &node, tls.clone(), &log);
     let check_thread = Arc::new(SideThread::new("checks"));
-    let hooks = program.hooks(tokens.clone(), consul.migrations());
-    let mut local = local::start(settings, &host, &directory, adopted.as_ref(), &node, check_thread.clone(), hooks)?;
+    let hooks = program.hooks(base.tokens.clone(), consul.migrations());
+    let mut local = local::start(settings, host, directory, adopted.as_ref(), &node, check_thread.clone(), hooks)?;
     let agent = local.agent.clone();
-    let grpc = grpc::start(settings, &node, &agent, &metrics);
+    let grpc = grpc::start(settings, &node, &agent, metrics);
     local.hooks.xds = grpc.as_ref().map(|grpc| grpc.shown.clone());
     let grpc_tls = grpc.as_ref().and_then(|grpc| grpc.tls.clone());
     if let Some(enrolled) = enrolled {
@@ -140,68 +138,31 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     }
     node.receive_events(Arc::new(events::Receiver::new(settings, &node, &agent)));
 
-    let of_xds = grpc.as_ref().map_or(0, |_| open_files::share_of_xds() as u64);
-    let fixed = http_settings(settings, id, file_limit.map(|limit| limit.saturating_sub(of_xds)));
-    let server = Server::with_agent(node.clone(), fixed, terms(settings), metrics.clone(), Some(local));
-    let http_host = match &http_thread {
-        Some(thread) => Host { tasks: thread.clone(), ..host.clone() },
-        None => host.clone(),
-    };
-    let dns = listening::serve_dns(settings, &node, &host, &metrics, dns)?;
-    let (failover, failover_api) = failover.map(|prepared| prepared.start(&node, &metrics)).unzip();
-    serve_http(&http_host, &server, http);
+    let server = http_server(settings, &base, &node, local);
+    let dns = listening::serve_dns(settings, &node, host, metrics, dns)?;
+    let (failover, failover_api) = failover.map(|prepared| prepared.start(&node, metrics)).unzip();
+    serve_http(host, http_thread.clone(), &server, http);
     let lease_thread = lease.map(|prepared| prepared.start(&node));
-    let outcomes = Outcomes::new(&metrics);
-    let failover_tls = failover_api.as_ref().and_then(|api| api.tls.as_ref());
-    let in_use = InUse {
-        settings,
-        node: &node,
-        node_tls: &node_tls,
-        https: tls.as_ref(),
-        grpc: grpc_tls.as_ref(),
-        failover_api: failover_tls,
-    };
-    let expiry = Expiry::watch(&host, &metrics, in_use, outcomes.accepted());
-    let exposure = watch::Sender::new(exposure::of(settings, &node, &node_tls));
-    let syncing = agent.clone();
-    let own_tokens = tokens.clone();
-    node.set_agent_setup(AgentSetup {
-        directory,
-        is_in_memory: settings.mode == Mode::Dev,
-        exposure: exposure.subscribe(),
-        expiring_certificates: Box::new(move || expiry.expiring()),
-        deleted_files: Arc::new(move || needed_files.deleted()),
-        unsaved_tokens: Box::new(move || own_tokens.unsaved()),
-        sync_problem: Box::new(move || Box::pin(exposure::sync_problem(syncing.clone()))),
-    });
-    let (telemetry, telemetry_settings) = watch::channel(settings.process.telemetry.clone());
-    host.spawn(telemetry::send(telemetry_settings, metrics));
-    let mut watches = Watches::new(&host, agent.guard());
-    watches.replace(settings.definitions.watches.clone(), settings);
-    // Test containers and scripts wait for this Consul log line.
-    info!("Consul agent running!");
-
     let parts = Parts {
+        watches: Watches::new(host, agent.guard()),
+        telemetry: watch::Sender::new(settings.process.telemetry.clone()),
+        exposure: watch::Sender::new(exposure::of(settings, &node, &node_tls)),
+        outcomes: Outcomes::new(metrics),
+        tokens: base.tokens.clone(),
+        node: node.clone(),
+        failover: failover_api,
         log,
         server,
         agent,
-        node: node.clone(),
-        watches,
         tls,
         grpc_tls,
         node_tls,
         consul,
-        failover: failover_api,
         dns,
-        telemetry,
-        exposure,
-        tokens,
-        outcomes,
     };
-    let reloader = Reloader::new(configuration, parts);
     Ok(Running {
+        reloader: finish(configuration, base, parts),
         node,
-        reloader,
         cluster,
         is_self_sufficient: ports.is_self_sufficient,
         check_thread,
@@ -212,6 +173,75 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         _files: files,
         _adopted: adopted,
     })
+}
+
+/// Takes the ports, and then the data directory.
+fn claim<'a>(settings: &'a Settings, adopted: Option<&Adopted>, log: &Log) -> anyhow::Result<(Base, Sockets<'a>)> {
+    let file_limit = open_files::raise_limit();
+    let (host, directory) = storage(settings);
+    let needed_files = NeededFiles::new(host.disk.clone(), &directory);
+    let host = Host { disk: needed_files.clone(), ..host };
+    let identity = Identity::of(settings, &host, &directory)?;
+    let sockets = Sockets::open(settings, &host, &directory)?;
+    if let (Mode::Disk(directory), None) = (&settings.mode, adopted) {
+        data_directory::prepare(&host, directory).with_context(|| format!("data directory {}", directory.display()))?;
+    }
+    let id = identity.keep(&host, &directory)?;
+    log.print(&banner::of(settings, id, &sockets.ports));
+    info!(version = version::QUORATE, revision = BUILD.revision, node = settings.node.name, %id, data = banner::data(settings), "starting");
+    let metrics = Registry::new(host.wall.now_ms());
+    let tokens = Tokens::load(&settings.acl, &host, &directory)?;
+    Ok((Base { host, directory, id, metrics, tokens, needed_files, file_limit }, sockets))
+}
+
+fn register_metrics(metrics: &Registry, node: &Handle, tls: Option<Arc<quorate_http::tls::Tls>>, log: &Log) {
+    measure::register(metrics, node, tls);
+    log.count_losses(metrics);
+    let panicked = metrics.counter("quorate.requests.panicked");
+    quorate_base::panics::after_contained(move || panicked.increment());
+}
+
+/// The server of the HTTP API. It leaves xDS its share of the open files.
+fn http_server(settings: &Settings, base: &Base, node: &Handle, local: Local) -> Server {
+    let of_xds = local.hooks.xds.as_ref().map_or(0, |_| open_files::share_of_xds() as u64);
+    let fixed = http_settings(settings, base.id, base.file_limit.map(|limit| limit.saturating_sub(of_xds)));
+    Server::with_agent(node.clone(), fixed, terms(settings), base.metrics.clone(), Some(local))
+}
+
+/// Starts what needs all other parts, and announces that the agent is running.
+fn finish(configuration: Configuration, base: Base, mut parts: Parts) -> Reloader {
+    let settings = &configuration.settings;
+    parts.node.set_agent_setup(agent_setup(settings, &base, &parts));
+    base.host.spawn(telemetry::send(parts.telemetry.subscribe(), base.metrics));
+    parts.watches.replace(settings.definitions.watches.clone(), settings);
+    // Test containers and scripts wait for this Consul log line.
+    info!("Consul agent running!");
+    Reloader::new(configuration, parts)
+}
+
+/// What the node reports about the program around it. This starts watching for certificates that expire.
+fn agent_setup(settings: &Settings, base: &Base, parts: &Parts) -> AgentSetup {
+    let in_use = InUse {
+        settings,
+        node: &parts.node,
+        node_tls: &parts.node_tls,
+        https: parts.tls.as_ref(),
+        grpc: parts.grpc_tls.as_ref(),
+        failover_api: parts.failover.as_ref().and_then(|api| api.tls.as_ref()),
+    };
+    let expiry = Expiry::watch(&base.host, &base.metrics, in_use, parts.outcomes.accepted());
+    let needed_files = base.needed_files.clone();
+    let tokens = base.tokens.clone();
+    let agent = parts.agent.clone();
+    AgentSetup {
+        directory: base.directory.clone(),
+        is_in_memory: settings.mode == Mode::Dev,
+        exposure: parts.exposure.subscribe(),
+        expiring_certificates: Box::new(move || expiry.expiring()),
+        deleted_files: Arc::new(move || needed_files.deleted()),
+        unsaved_tokens: Box::new(move || tokens.unsaved()),
+        sync_problem: Box::new(move || Box::pin(exposure::sync_problem(agent.clone()))),
+    }
 }
 
 impl Running {
@@ -285,20 +315,18 @@ fn storage(settings: &Settings) -> (Host, PathBuf) {
 /// Starts the node, which looks for others. No client is served yet.
 async fn start_node(
     settings: &Settings,
-    id: NodeId,
-    directory: &Path,
-    host: &Host,
-    metrics: &Registry,
-    (ports, tls): (&ClusterPorts, Arc<quorate_peer::Tls>),
-    tokens: &Tokens,
+    base: &Base,
+    ports: &ClusterPorts,
+    tls: Arc<quorate_peer::Tls>,
 ) -> anyhow::Result<(Handle, Cluster, Consul)> {
+    let Base { host, directory, metrics, tokens, .. } = base;
     let has_log = data_directory::has_log(host, directory)?;
-    let config = node_config(settings, id, raft_directory(directory), tokens.in_use.clone(), metrics.clone());
+    let config = node_config(settings, base.id, raft_directory(directory), tokens.in_use.clone(), metrics.clone());
     let config = Config { issuing: certificates::issuing(settings, host)?, ..config };
     if let Some(consensus) = &config.consensus {
         peers_file::recover(host, directory, consensus)?;
     }
-    let cluster = cluster::for_ports(cluster::config(settings, id, host, directory, metrics, tls)?, ports);
+    let cluster = cluster::for_ports(cluster::config(settings, base.id, host, directory, metrics, tls)?, ports);
     let listening = Host { network: ports.network.clone(), ..host.clone() };
     let (node, cluster, consul) =
         Consul::start_node(settings, config, cluster, calling_host(settings, host), &listening).await?;
@@ -332,7 +360,11 @@ async fn say_what_was_recovered(node: Handle) {
     }
 }
 
-fn serve_http(host: &Host, server: &Server, listeners: Vec<quorate_http::Listener>) {
+fn serve_http(host: &Host, thread: Option<Arc<SideThread>>, server: &Server, listeners: Vec<quorate_http::Listener>) {
+    let host = match thread {
+        Some(thread) => Host { tasks: thread, ..host.clone() },
+        None => host.clone(),
+    };
     for listener in listeners {
         info!(address = %listener.name(), "serving HTTP");
         let server = server.clone();
