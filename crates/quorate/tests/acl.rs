@@ -309,7 +309,13 @@ fn secrets_stay_out_of_logs_metrics_errors_and_the_lists_of_readers() {
 #[test]
 fn the_debug_config_has_the_settings_in_force() {
     let dns = free_port();
-    let flags = [&*format!("-dns-port={dns}"), "-domain=example", "-hcl=enable_local_script_checks = true"];
+    let grpc = free_port();
+    let flags = [
+        &*format!("-dns-port={dns}"),
+        &*format!("-grpc-port={grpc}"),
+        "-domain=example",
+        "-hcl=enable_local_script_checks = true",
+    ];
     let agent = Filled::start_with(&flags).agent;
     let shown = &manage(&agent, "GET", "/v1/agent/self", Value::Null)["DebugConfig"];
     for (name, expected) in [
@@ -318,7 +324,7 @@ fn the_debug_config_has_the_settings_in_force() {
         ("DNSDomain", json!("example")),
         ("HTTPAddrs", json!([format!("tcp://{}", agent.address())])),
         ("HTTPSPort", json!(-1)),
-        ("GRPCPort", json!(-1)),
+        ("GRPCPort", json!(grpc)),
         ("ConnectEnabled", json!(true)),
         ("BindAddr", json!("127.0.0.1")),
         ("EnableLocalScriptChecks", json!(true)),

@@ -33,7 +33,7 @@ fn part_of_checks() -> Option<usize> {
     current_limit().map(|limit| limit / CHECKS_PART)
 }
 
-/// How many connections xDS may have. Each takes a few kilobytes, and a host rarely has more than a hundred proxies.
+/// How many connections xDS may have. A host rarely has more than a hundred proxies.
 pub(super) fn share_of_xds() -> usize {
     const CONNECTIONS_MAX: usize = 4_096;
     const PART: usize = 16;
