@@ -1,0 +1,3 @@
+module quorate.dev/bench/envoy
+
+go 1.24
