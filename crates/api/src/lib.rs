@@ -26,6 +26,7 @@ pub mod coordinate;
 pub mod definition;
 pub mod event;
 pub mod federation;
+pub mod gateway;
 pub mod go_json;
 pub mod health;
 pub mod kept;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_base::MemoryNetwork;
 use quorate_base::memory_network::Weather;
 use quorate_node::{Handle, LogWriter, start_cluster};
-use quorate_protocol::NodeId;
+use quorate_protocol::{FORMAT_AUTOMATIC_MAX, NodeId};
 use quorate_state::{FORMAT_NEWEST, FORMAT_OF_CHANGE_FEED};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
@@ -116,6 +116,8 @@ impl Cluster {
         }
         let mut config = quorate_node::Config {
             acl: self.has_acls.then(|| settings::acl(self.acl_ttl)),
+            // Only a cluster that the older release has started can go back to it.
+            format_of_new_cluster: if self.mixes_releases { FORMAT_AUTOMATIC_MAX } else { FORMAT_NEWEST },
             ..settings::node(machine, &life)
         };
         if let Some(consensus) = &mut config.consensus {

@@ -373,7 +373,7 @@ impl Run {
         states.all(|state| {
             state.restore_under_way().is_none()
                 && state.sessions().all(|session| session.ttl_ms == 0)
-                && state.format() == FORMAT_AUTOMATIC_MAX
+                && state.format() >= FORMAT_AUTOMATIC_MAX
                 && self.cluster.machines.iter().all(|machine| is_alive(&state, machine))
         })
     }

@@ -30,7 +30,10 @@ const RESTORED_KINDS: [&str; 10] = [
     "terminating-gateway",
 ];
 
-const GATEWAYS: &str = "gateways, which stay stored, but get no configuration, routes or DNS names";
+/// The kinds of services that Quorate's servers have all data for.
+const SERVED_KINDS: [&str; 5] = ["", "connect-proxy", "ingress-gateway", "mesh-gateway", "terminating-gateway"];
+
+const GATEWAYS: &str = "API gateways, and federation through mesh gateways";
 
 /// What was found in a snapshot.
 #[derive(Default)]
@@ -199,7 +202,9 @@ fn unserved_by_quorate(record: &Record) -> Option<Found> {
             let description = "the CA provider, which the built-in one replaces with a new root";
             ("ca-provider", description, ca.config.provider.clone())
         }
-        Record::Service(service) if !matches!(&*service.kind, "" | "connect-proxy") => {
+        Record::Service(service)
+            if !SERVED_KINDS.contains(&&*service.kind) || service.meta.contains_key("consul-wan-federation") =>
+        {
             ("gateways", GATEWAYS, service.name.clone())
         }
         Record::Config(entry) => {
@@ -215,14 +220,15 @@ fn unserved_kind(kind: quorate_mesh::Kind) -> Option<(&'static str, &'static str
     use quorate_mesh::Kind::*;
     match kind {
         ServiceDefaults | ProxyDefaults | Router | Splitter | Resolver | Intentions | JwtProvider | Mesh => None,
-        IngressGateway | TerminatingGateway | ApiGateway | HttpRoute | TcpRoute | InlineCertificate
-        | FileCertificate => Some(("gateways", GATEWAYS)),
+        IngressGateway | TerminatingGateway => None,
+        ApiGateway | HttpRoute | TcpRoute | InlineCertificate | FileCertificate => Some(("gateways", GATEWAYS)),
         ExportedServices | SamenessGroup => Some(("exports", "the effect of config entries about peers")),
         RequestLimit | RateLimit => Some(("rate-limits", "the rate limits in config entries")),
     }
 }
 
 fn dropped_by_consul(record: &Record, release: Release) -> Option<Found> {
+    const MANUAL_IPS_SINCE: Release = [1, 16, 0];
     const TEMPLATES_SINCE: Release = [1, 17, 0];
     const POLICY_BINDINGS_SINCE: Release = [1, 18, 0];
     let has_templates = |entry: &AclEntry| entry.grants().is_some_and(|grants| !grants.templates.is_empty());
@@ -235,6 +241,9 @@ fn dropped_by_consul(record: &Record, release: Release) -> Option<Found> {
         }
         Record::Acl(entry @ AclEntry::Role(role)) if release < TEMPLATES_SINCE && has_templates(entry) => {
             ("role-templates", "templated policies of roles", role.name.clone())
+        }
+        Record::VirtualIp(entry) if release < MANUAL_IPS_SINCE && !entry.manual.is_empty() => {
+            ("manual-ips", "manual virtual IPs", entry.service.clone())
         }
         Record::Acl(AclEntry::Token(token)) if !token.name.is_empty() => {
             ("token-names", "names of tokens", token.name.clone())
@@ -278,7 +287,7 @@ mod tests {
 
     fn config(kind: &str, fields: &str) -> Record {
         let body = format!(r#"{{"Kind":"{kind}","Name":"web"{fields}}}"#);
-        Record::Config(ConfigEntry { kind: kind.into(), name: "web".into(), body, stamp: Stamp::default() }.into())
+        Record::Config(quorate_mesh::stored_entry(kind.into(), "web".into(), body, Stamp::default()).into())
     }
 
     #[test]
@@ -292,10 +301,10 @@ mod tests {
     }
 
     #[test]
-    fn gateways_are_lost_as_entries_and_as_services() {
+    fn only_api_gateways_are_lost_as_entries_and_as_services() {
         let service = |kind: &str| Record::Service(Service { kind: kind.into(), ..Service::default() }.into());
         let records =
-            [config("ingress-gateway", ""), service("mesh-gateway"), config("mesh", ""), service("connect-proxy")];
+            [config("api-gateway", ""), service("api-gateway"), config("ingress-gateway", ""), service("mesh-gateway")];
         let ids = records.map(|record| unserved_by_quorate(&record).map(|(id, ..)| id));
         assert_eq!(ids, [Some("gateways"), Some("gateways"), None, None]);
     }

@@ -37,12 +37,8 @@ impl<'s> Finder<'s, '_> {
             Lookup::Node(name) => self.node(name, kind, &mut answer),
             Lookup::Service { reach, name, tag, port } => self.service(reach, name, tag, port, kind, &mut answer),
             Lookup::Query(name) => self.query(name, kind, &mut answer),
-            Lookup::Address(address) => {
-                if Family::of(kind).has(address) && matches!(kind, Rtype::A | Rtype::AAAA | Rtype::ANY) {
-                    answer.answers.push(self.record(Owner::Question, self.node_ttl(), Data::Address(address)));
-                }
-                true
-            }
+            Lookup::Address(address) => self.address(address, kind, &mut answer),
+            Lookup::Virtual(name) => self.virtual_ip(name).is_some_and(|it| self.address(it, kind, &mut answer)),
             Lookup::Nothing | Lookup::Outside | Lookup::Reverse(_) => false,
         };
         answer.is_for_client = self.is_for_client;
@@ -152,6 +148,11 @@ impl<'s> Finder<'s, '_> {
         self.random.shuffle(&mut nodes);
         nodes.truncate(NAME_SERVERS_MAX);
         nodes
+    }
+
+    fn address(&mut self, address: std::net::IpAddr, kind: Rtype, answer: &mut Answer<'s>) -> bool {
+        self.add_location(Location::Address(address), kind, self.node_ttl(), answer);
+        true
     }
 
     fn node(&mut self, name: &str, kind: Rtype, answer: &mut Answer<'s>) -> bool {

@@ -76,7 +76,7 @@ impl Cache {
         select: impl Fn(OnNode<'_>) -> Option<Found>,
     ) -> Option<()> {
         let entry = self.entries.get_mut(asked).filter(|entry| entry.edition == edition)?;
-        let changed = state.last_change(&entry.topic);
+        let changed = state.last_change(&entry.topic).max(state.gateways_changed(reach, name));
         if changed <= entry.changed {
             // A question that has waited may come with an older state.
             return (changed == entry.changed).then_some(());
@@ -130,7 +130,7 @@ impl Cache {
             }
             self.instances += instances.len();
             let topic = Topic::health_of(reach, name);
-            let changed = state.last_change(&topic);
+            let changed = state.last_change(&topic).max(state.gateways_changed(reach, name));
             let ipv4_only = count_ipv4_only(&instances);
             self.entries.insert(asked.into(), Entry { changed, topic, edition, instances, ipv4_only });
         }

@@ -19,7 +19,11 @@ pub(crate) async fn fetch(node: &Handle, caller: Caller, name: &RemoteName, sett
     match tokio::time::timeout(TIMEOUT, ask(node, caller, name, settings)).await {
         Ok(Ok(fetched)) => fetched,
         Ok(Err(Refusal::NoPath)) => Fetched::default(),
-        Ok(Err(Refusal::NeedsNewerFormat(_))) if matches!(name.subject, RemoteSubject::Mesh(_)) => Fetched::default(),
+        Ok(Err(Refusal::NeedsNewerFormat(_)))
+            if matches!(name.subject, RemoteSubject::Mesh(_) | RemoteSubject::Ingress(_)) =>
+        {
+            Fetched::default()
+        }
         failure => {
             tracing::debug!(?name, ?failure, "a different datacenter did not answer");
             Fetched { missing: vec![name.datacenter.clone()], ..Fetched::default() }
@@ -81,6 +85,7 @@ fn body(subject: &RemoteSubject, consistency: Consistency) -> Body {
         RemoteSubject::Node(node) => Query::NodeServices { node, filter: Default::default() },
         RemoteSubject::Service(service, tag) => Query::Health(health(service, tag)),
         RemoteSubject::Mesh(service) => Query::MeshHealth(health(service, None)),
+        RemoteSubject::Ingress(service) => Query::IngressHealth(health(service, None)),
     };
     Body::Ask(Ask { query, consistency, wait: None, near: None })
 }

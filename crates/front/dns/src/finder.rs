@@ -18,7 +18,7 @@ use crate::ports;
 use crate::random::Shuffle;
 use crate::record::{Data, Owner, Record};
 use crate::remote::{Fetched, RemoteName, RemoteSubject};
-use crate::source::{Source, subject};
+use crate::source::Source;
 use crate::zone::{Domain, Zone};
 
 /// How many missing subjects are fetched per round. The rest wait for the next round.
@@ -117,6 +117,9 @@ impl<'s, 'r> Finder<'s, 'r> {
         let subject = match lookup {
             Lookup::Node(name) => RemoteSubject::Node(name.into()),
             Lookup::Service { reach: Reach::Mesh, name, .. } => RemoteSubject::Mesh(name.into()),
+            Lookup::Service { reach: Reach::Ingress, name, .. } => RemoteSubject::Ingress(name.into()),
+            // It means nothing to the proxies of this datacenter.
+            Lookup::Virtual(_) => return Lookup::Nothing,
             Lookup::Service { name, tag, .. } => RemoteSubject::Service(name.into(), tag.map(Box::from)),
             Lookup::Query(name) => RemoteSubject::Query(name.into()),
             _ => RemoteSubject::Datacenter,
@@ -149,7 +152,8 @@ impl<'s, 'r> Finder<'s, 'r> {
         if !self.source.shows_instances(reach, name) {
             return Vec::new();
         }
-        let state = self.known_or(self.source.instances(reach, name).map(|(state, _)| state), || subject(reach, name));
+        let state = self
+            .known_or(self.source.instances(reach, name).map(|(state, _)| state), || Subject::instances(reach, name));
         self.shown(state.map_or_else(Vec::new, |state| {
             let healthy = catalog::in_service(state, reach, name, tag, only_passing);
             healthy.map(|(node, service, status)| Instance { node, service, status, datacenter: None }).collect()
@@ -222,6 +226,12 @@ impl<'s, 'r> Finder<'s, 'r> {
         }
         let state = self.known_or(self.source.node(name), || Subject::node(name));
         state?.node(name).filter(|node| self.shows_node(&node.name)).map(|node| &**node)
+    }
+
+    /// The virtual IP of a service.
+    pub(crate) fn virtual_ip(&mut self, name: &str) -> Option<IpAddr> {
+        let found = self.known_or(self.source.virtual_ip(name), || Subject::virtual_ip(name))?.virtual_ip(name)?;
+        self.source.permissions().is_none_or(|it| it.sees_service(&found.service)).then_some(found.address)
     }
 
     /// A state that has the nodes and services at an address.

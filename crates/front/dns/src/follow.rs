@@ -133,6 +133,7 @@ impl<'s> Finder<'s, '_> {
                 Some((instances.iter().filter_map(|instance| self.location_of(instance, family)).collect(), ttl))
             }
             Lookup::Address(address) => Some((vec![Location::Address(address)], self.node_ttl())),
+            Lookup::Virtual(name) => Some((vec![Location::Address(self.virtual_ip(name)?)], self.node_ttl())),
             Lookup::Remote { datacenter, rest } => {
                 let there = self.enter(datacenter, rest);
                 self.locations(there, family)

@@ -17,8 +17,10 @@ pub(crate) enum Lookup<'a> {
     /// `NAME.node[.DC]`
     Node(&'a str),
     /// `[TAG.]NAME.service[.PORT.port][.DC]` or `_NAME._TAG[.service][.PORT.port][.DC]`; in the mesh,
-    /// `NAME.connect[.DC]`
+    /// `NAME.connect[.DC]`; its ingress gateways, `NAME.ingress[.DC]`
     Service { reach: Reach, name: &'a str, tag: Option<&'a str>, port: Option<&'a str> },
+    /// `NAME.virtual`: the virtual IP of a service in this datacenter.
+    Virtual(&'a str),
     /// `NAME.query[.DC]` or `_NAME._PROTOCOL.query[.DC]`: a prepared query, by name or id.
     Query(&'a str),
     /// `HEXIP.addr[.DC]`: an address written as a name.
@@ -150,7 +152,7 @@ fn without_kind(name: &str) -> Lookup<'_> {
 /// What `name` refers to below this label, if the label is a kind.
 fn of_kind<'a>(kind: &str, name: &'a str) -> Option<Lookup<'a>> {
     let lookup = match kind {
-        "node" | "service" | "connect" | "query" | "addr" if name.is_empty() => Lookup::Parent,
+        "node" | "service" | "connect" | "ingress" | "virtual" | "query" | "addr" if name.is_empty() => Lookup::Parent,
         "node" => Lookup::Node(name),
         "service" => service(name),
         "query" => Lookup::Query(query(name)),
@@ -158,8 +160,8 @@ fn of_kind<'a>(kind: &str, name: &'a str) -> Option<Lookup<'a>> {
         "port" => at_port(name)?,
         // As in Consul, labels before the name mean nothing.
         "connect" => Lookup::Service { reach: Reach::Mesh, name: split_last(name).1, tag: None, port: None },
-        // These need Envoy.
-        "virtual" | "ingress" => Lookup::Nothing,
+        "ingress" => Lookup::Service { reach: Reach::Ingress, name: split_last(name).1, tag: None, port: None },
+        "virtual" => Lookup::Virtual(split_last(name).1),
         _ => return None,
     };
     Some(lookup)

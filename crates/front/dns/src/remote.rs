@@ -29,6 +29,8 @@ pub enum RemoteSubject {
     Service(Box<str>, Option<Box<str>>),
     /// The proxies and the native instances of a service.
     Mesh(Box<str>),
+    /// The ingress gateways of a service.
+    Ingress(Box<str>),
     /// A prepared query that is stored there.
     Query(Box<str>),
 }

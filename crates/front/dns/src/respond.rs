@@ -13,7 +13,7 @@ use crate::query::{Edns, Query, Unreadable};
 use crate::random::Shuffle;
 use crate::record::Answer;
 use crate::remote::RemoteName;
-use crate::source::{Source, subject};
+use crate::source::Source;
 use crate::wire_name::wire_of_text;
 use crate::write::{self, Frame};
 use crate::zone::Zone;
@@ -124,9 +124,11 @@ impl Responder {
             return Outcome::Answered(Asked::Nothing);
         }
         let known = match lookup {
+            // Gateways are few, and need no cache.
+            Lookup::Service { reach: Reach::Ingress, .. } => None,
             Lookup::Service { reach, name, tag, port } if source.shows_instances(reach, name) => {
                 let Some(state) = source.instances(reach, name) else {
-                    return Outcome::Learn(vec![subject(reach, name)]);
+                    return Outcome::Learn(vec![Subject::instances(reach, name)]);
                 };
                 // Any labels may come before a name in the mesh, and must not fill the cache.
                 let asked = if reach == Reach::Mesh { name.as_bytes() } else { text.as_bytes() };

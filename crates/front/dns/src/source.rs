@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use quorate_node::{Subject, View};
+use quorate_node::View;
 use quorate_protocol::{Execution, Permissions};
 use quorate_state::{Index, Reach, State};
 
@@ -14,6 +14,9 @@ pub trait Source {
     /// A state that has these instances of a service, and its edition: a number that changes whenever the state may
     /// differ although its indices don't. `None` if they are not known yet.
     fn instances(&self, reach: Reach, name: &str) -> Option<(&State, u64)>;
+
+    /// A state that has the virtual IP of a service, if there is one. `None` if that is not known yet.
+    fn virtual_ip(&self, name: &str) -> Option<&State>;
 
     /// A state that has a node, if it exists. `None` if that is not known yet.
     fn node(&self, name: &str) -> Option<&State>;
@@ -42,17 +45,13 @@ pub trait Source {
     fn index(&self) -> Index;
 }
 
-/// What a client agent must learn to know these instances.
-pub(crate) fn subject(reach: Reach, name: &str) -> Subject {
-    match reach {
-        Reach::Direct => Subject::service(name),
-        Reach::Mesh => Subject::mesh(name),
-    }
-}
-
 impl Source for State {
     fn instances(&self, _: Reach, _: &str) -> Option<(&State, u64)> {
         Some((self, 0))
+    }
+
+    fn virtual_ip(&self, _: &str) -> Option<&State> {
+        Some(self)
     }
 
     fn node(&self, _: &str) -> Option<&State> {
@@ -74,10 +73,11 @@ impl Source for View {
     }
 
     fn instances(&self, reach: Reach, name: &str) -> Option<(&State, u64)> {
-        match reach {
-            Reach::Direct => self.edition_of_service(name),
-            Reach::Mesh => self.edition_of_mesh(name),
-        }
+        self.edition_of(reach, name)
+    }
+
+    fn virtual_ip(&self, name: &str) -> Option<&State> {
+        self.about_virtual_ip(name)
     }
 
     fn node(&self, name: &str) -> Option<&State> {
@@ -116,6 +116,10 @@ impl Source for WithQueries<'_> {
 
     fn instances(&self, reach: Reach, name: &str) -> Option<(&State, u64)> {
         self.0.instances(reach, name)
+    }
+
+    fn virtual_ip(&self, name: &str) -> Option<&State> {
+        self.0.virtual_ip(name)
     }
 
     fn node(&self, name: &str) -> Option<&State> {

@@ -68,8 +68,11 @@ pub(crate) async fn answer(call: Call, parse: Parse<'_>, accepts_gzip: bool) -> 
         true => Box::pin(fresh_or_stale(&call, ask)).await,
         false if central::is_asked(&call, form) => Box::pin(central::serve(&call, ask)).await,
         false
-            if matches!(form, Form::Config(ConfigForm::Entry | ConfigForm::Entries))
-                || matches!(ask.query, Query::MeshHealth(_) | Query::MeshInstances { .. }) =>
+            if matches!(form, Form::Config(ConfigForm::Entry | ConfigForm::Entries | ConfigForm::GatewayServices))
+                || matches!(
+                    ask.query,
+                    Query::MeshHealth(_) | Query::IngressHealth(_) | Query::MeshInstances { .. }
+                ) =>
         {
             Box::pin(serve_or_nothing(&call, ask)).await
         }

@@ -20,6 +20,7 @@ pub(crate) enum ConfigForm {
     Intentions,
     /// Matching intentions or a discovery chain, which Consul's agents can cache.
     Derived,
+    GatewayServices,
 }
 
 impl ConfigForm {

@@ -85,9 +85,7 @@ pub(crate) enum Form {
     /// The error for a health query whose `?passing` is not a boolean. Consul notices only after running the query, so
     /// this answer has query headers.
     HealthInvalidPassing,
-    /// The services behind a gateway, of which there are none.
-    GatewayServices,
-    /// Any other list of the mesh, which is just as empty.
+    /// A list of what is shared with peers, which is empty.
     MeshList,
     /// Config entries, or what follows from them.
     Config(ConfigForm),
@@ -155,7 +153,9 @@ impl Form {
             Self::Key | Self::RawKey | Self::Keys | Self::Names | Self::RootNames => (false, false, false),
             Self::Services | Self::Instances | Self::Executed => (true, true, true),
             Self::Nodes | Self::NodeServices | Self::NodeServiceList | Self::Checks => (true, true, false),
-            Self::GatewayServices | Self::Queries | Self::Query | Self::Explained => (true, true, false),
+            Self::Config(ConfigForm::GatewayServices) | Self::Queries | Self::Query | Self::Explained => {
+                (true, true, false)
+            }
             Self::MeshList | Self::Events | Self::EventsAfterReset => (false, false, false),
             Self::Config(ConfigForm::Derived) => (true, true, true),
             Self::Config(form) => (false, form == ConfigForm::Intentions, false),

@@ -157,8 +157,8 @@ impl Delta {
         own.retried = own.rejected.keys().copied().collect();
     }
 
-    pub(crate) fn has_cluster(&self, name: &str) -> bool {
-        self.kinds[Kind::Cluster].sent.contains_key(name)
+    pub(crate) fn has(&self, kind: Kind, name: &str) -> bool {
+        self.kinds[kind].sent.contains_key(name)
     }
 
     /// Whether Envoy has answered everything. Call this when there is no more to [poll](Self::poll).

@@ -1,6 +1,6 @@
 //! Keeps inputs current. Streams with the same token share one blocking query for each.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -10,18 +10,21 @@ use quorate_base::panics::OrAbort as _;
 use quorate_mesh::Outcome;
 use quorate_node::{Handle, IdentityRequest};
 use quorate_protocol::{
-    Answered, Ask, Caller, ConfigQuery, Consistency, Denial, Execute, FilterText, HealthQuery, NodeMeta, Query,
-    Refusal, Wait, calls,
+    Answered, Ask, Caller, ConfigQuery, Consistency, Denial, Evaluator, Execute, FilterText, HealthQuery, NodeMeta,
+    Query, Refusal, Tags, Wait, calls,
 };
-use quorate_state::{Index, Reach};
+use quorate_state::Index;
 use serde_json::Value;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::inputs::{Data, Input, Instances, Known, Source};
+use crate::inputs::{self, Addresses, Data, Input, Instances, Known, Selection, Source};
 
-/// How many inputs one plan, or its endpoints, may have.
-const INPUTS_MAX: usize = 4_096;
+/// How many inputs one plan, or its endpoints, may have. A gateway has several for each of its services.
+const INPUTS_MAX: usize = 16_384;
+/// How many queries about config entries may be on their way without waiting for a change. A gateway that starts has
+/// thousands, which must not queue ahead of everybody else's on the servers.
+const FIRST_READS_MAX: usize = 16;
 /// How long to wait for a change before asking again.
 const WAIT: Duration = Duration::from_mins(10);
 /// The least time between two queries. Changes within it are sent together.
@@ -29,8 +32,8 @@ const PAUSE_MIN: Duration = Duration::from_millis(25);
 /// The pauses after failures grow from the first to the second.
 const RETRY_MIN: Duration = Duration::from_millis(250);
 const RETRY_MAX: Duration = Duration::from_secs(5);
-/// How often a prepared query is run, since it can't wait for a change.
-const PREPARED_INTERVAL: Duration = Duration::from_secs(5);
+/// How often prepared queries and the list of datacenters are read, since they can't wait for a change.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 type Key = (Caller, Input);
 
@@ -39,6 +42,7 @@ pub(crate) struct Followed {
     node: Handle,
     host: Host,
     table: Mutex<HashMap<Key, watch::Sender<Known>>>,
+    first_reads: Semaphore,
 }
 
 /// The inputs of one stream.
@@ -56,7 +60,7 @@ impl Source for Subscriptions {
             return known.borrow_and_update().clone();
         }
         if self.inputs.len() >= INPUTS_MAX {
-            return Known::Unavailable(format!("a proxy may depend on at most {INPUTS_MAX} queries"));
+            return Known::Refused(format!("a proxy may depend on at most {INPUTS_MAX} queries"));
         }
         self.inputs.insert(input.clone(), (self.followed.subscribe((self.caller.clone(), input.clone())), true));
         self.get(input)
@@ -73,6 +77,14 @@ impl Subscriptions {
         self.inputs.retain(|_, (_, is_used)| std::mem::take(is_used));
     }
 
+    /// Waits until every input has had an answer or a failure.
+    pub(crate) async fn answered(&self) {
+        for (known, _) in self.inputs.values().filter(|(known, _)| *known.borrow() == Known::Pending) {
+            // With a receiver of its own, so that `changed` still notices.
+            let _ = known.clone().wait_for(|known| *known != Known::Pending).await;
+        }
+    }
+
     /// Waits until an input differs from what was last returned.
     pub(crate) async fn changed(&mut self) {
         if self.inputs.is_empty() {
@@ -85,7 +97,7 @@ impl Subscriptions {
 
 impl Followed {
     pub(crate) fn new(node: Handle, host: Host) -> Arc<Self> {
-        Arc::new(Self { node, host, table: Mutex::default() })
+        Arc::new(Self { node, host, table: Mutex::default(), first_reads: Semaphore::new(FIRST_READS_MAX) })
     }
 
     fn subscribe(self: &Arc<Self>, key: Key) -> watch::Receiver<Known> {
@@ -121,6 +133,7 @@ impl Followed {
             let wait = seen.map(|seen| Wait { seen, at_most: self.host.random.jittered(WAIT) });
             let (index, new) = match self.read(caller, input, wait).await {
                 Ok((index, new)) => (Some(index.max(1)), new),
+                Err(refusal) if has_invalid_filter(input) => (None, Known::Refused(refusal.to_string())),
                 Err(refusal) => (None, after_failure(&known.borrow(), self.may_be_unknown(input), &refusal)),
             };
             known.send_if_modified(|old| *old != new && std::mem::replace(old, new.clone()) != new);
@@ -133,7 +146,7 @@ impl Followed {
             }
             retry = RETRY_MIN;
             let pause = match input {
-                Input::Prepared { .. } => PREPARED_INTERVAL,
+                Input::Prepared { .. } | Input::Datacenters => POLL_INTERVAL,
                 // A server that is stopping answers without waiting.
                 _ if index == before => RETRY_MIN,
                 _ => PAUSE_MIN,
@@ -161,29 +174,45 @@ impl Followed {
                 let pem = Vec::from_iter(known.roots.roots.iter().map(|root| root.certificate.trim())).join("\n");
                 (known.index, Data::Roots { cluster_id: known.roots.cluster_id.clone(), pem: pem + "\n" })
             }
-            Input::Leaf(service) => {
-                let leaf = self.node.identities().leaf(caller.clone(), service.clone(), identity).await?;
+            Input::Leaf(service, hosts) => {
+                let leaf =
+                    self.node.identities().leaf_for(hosts.clone(), caller.clone(), service.clone(), identity).await?;
                 (leaf.index, Data::Leaf { chain: leaf.chain.clone(), key: leaf.key.clone() })
             }
             Input::Mesh => {
                 let query = ConfigQuery::Entry { kind: "mesh".into(), name: "mesh".into() };
                 return json(&ask(query.into(), "").await?);
             }
-            Input::Config(query) => return json(&ask(query.clone().into(), "").await?),
-            Input::Instances { reach, datacenter, service, filter } => {
-                let filter = FilterText::new(filter.as_bytes());
-                let query = Box::new(HealthQuery { service: service.as_str().into(), filter, ..Default::default() });
-                let query = if *reach == Reach::Mesh { Query::MeshHealth(query) } else { Query::Health(query) };
-                let answered = ask(query, datacenter).await?;
-                let instances = Instances::new(service, answered.content().health()?, self.node.is_remote(datacenter));
+            Input::Config(query) => {
+                let _permit = if wait.is_none() { self.first_reads.acquire().await.ok() } else { None };
+                return json(&ask(query.clone().into(), "").await?);
+            }
+            Input::Instances(selection) => {
+                let answered = ask(health(selection), &selection.datacenter).await?;
+                let is_remote = self.node.is_remote(&selection.datacenter);
+                let instances = Instances::new(&selection.service, answered.content().health()?, is_remote);
                 (answered.answer.index, Data::Instances(instances))
+            }
+            Input::Hosts(selection) => {
+                let answered = ask(health(selection), &selection.datacenter).await?;
+                let is_remote = self.node.is_remote(&selection.datacenter);
+                let hosts = answered.content().health()?.iter().filter_map(|it| inputs::Host::of(it, is_remote));
+                (answered.answer.index, Data::Hosts(hosts.collect()))
+            }
+            Input::Addresses { service, is_dialed_directly } => {
+                let answered = ask(mesh_instances(service), "").await?;
+                let addresses = Addresses::new(service, answered.content().instances()?, *is_dialed_directly);
+                (answered.answer.index, Data::Addresses(addresses))
             }
             Input::Prepared { datacenter, name } => return Box::pin(self.execute(caller, datacenter, name)).await,
             Input::Gateways(datacenter) => {
-                let filter = FilterText::new(br#"ServiceKind == "mesh-gateway""#);
-                let answered = ask(Query::Services { meta: NodeMeta::default(), filter }, datacenter).await?;
-                let names = answered.content().services()?.keys().map(ToString::to_string).collect();
-                (answered.answer.index, Data::Names(names))
+                names(&ask(services(r#"ServiceKind == "mesh-gateway""#), datacenter).await?)?
+            }
+            Input::Services => names(&ask(services(""), "").await?)?,
+            Input::Datacenters => {
+                let all = Box::pin(self.node.call(calls::datacenters())).await?;
+                // They come by distance, which changes.
+                (1, Data::Names(BTreeSet::from_iter(all.iter().map(ToString::to_string)).into_iter().collect()))
             }
         };
         Ok((index, Known::Found(Arc::new(data))))
@@ -206,6 +235,29 @@ impl Followed {
         };
         Ok((answered.answer.index, known))
     }
+}
+
+fn health(Selection { reach, service, filter, .. }: &Selection) -> Query {
+    let filter = FilterText::new(filter.as_bytes());
+    Query::health(*reach, HealthQuery { service: service.as_str().into(), filter, ..HealthQuery::default() })
+}
+
+/// Config entries may have a filter with a field that doesn't exist. Waiting doesn't help then.
+fn has_invalid_filter(input: &Input) -> bool {
+    matches!(input, Input::Instances(selection) | Input::Hosts(selection) if Evaluator::new(health(selection)).is_err())
+}
+
+fn mesh_instances(service: &str) -> Query {
+    let filter = FilterText::default();
+    Query::MeshInstances { service: service.into(), tags: Tags::default(), meta: NodeMeta::default(), filter }
+}
+
+fn services(filter: &str) -> Query {
+    Query::Services { meta: NodeMeta::default(), filter: FilterText::new(filter.as_bytes()) }
+}
+
+fn names(answered: &Answered) -> Result<(Index, Data), Refusal> {
+    Ok((answered.answer.index, Data::Names(answered.content().services()?.keys().map(ToString::to_string).collect())))
 }
 
 fn json(answered: &Answered) -> Result<(Index, Known), Refusal> {

@@ -1,10 +1,12 @@
 //! What the configuration of a proxy depends on.
 
-use std::net::SocketAddr;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
+use quorate_mesh::Tree as _;
 use quorate_protocol::{ConfigQuery, Instance};
-use quorate_state::{CheckStatus, Reach, Secret};
+use quorate_state::{CheckStatus, Node, Reach, Secret, Service, TERMINATING_GATEWAY, VIRTUAL_IP_TAG};
 use serde_json::Value;
 
 use crate::resources::Version;
@@ -16,16 +18,19 @@ const WEIGHT_MAX: i64 = 128;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Input {
     Roots,
-    /// The certificate of a service.
-    Leaf(String),
+    /// The certificate of a service, with these DNS names.
+    Leaf(String, Vec<String>),
     /// The config entry `mesh`.
     Mesh,
     Config(ConfigQuery),
-    Instances {
-        reach: Reach,
-        datacenter: String,
+    Instances(Selection),
+    /// Those instances that have a host name for an address. They are part of a cluster, not of its endpoints.
+    Hosts(Selection),
+    /// The addresses by which a transparent proxy knows a service.
+    Addresses {
         service: String,
-        filter: String,
+        /// Whether config entries let callers dial each of its instances.
+        is_dialed_directly: bool,
     },
     /// What a prepared query finds in the mesh.
     Prepared {
@@ -34,6 +39,26 @@ pub(crate) enum Input {
     },
     /// The names of a datacenter's mesh gateways.
     Gateways(String),
+    /// The names of all services.
+    Services,
+    Datacenters,
+}
+
+/// Some instances of a service.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Selection {
+    pub(crate) reach: Reach,
+    pub(crate) datacenter: String,
+    pub(crate) service: String,
+    pub(crate) filter: String,
+}
+
+impl Selection {
+    /// The instances of one of a datacenter's mesh gateways.
+    pub(crate) fn of_gateway(datacenter: &str, name: &str) -> Self {
+        let filter = r#"Service.Kind == "mesh-gateway""#.into();
+        Self { reach: Reach::Direct, datacenter: datacenter.into(), service: name.into(), filter }
+    }
 }
 
 /// What an input says.
@@ -43,6 +68,8 @@ pub(crate) enum Data {
     Leaf { chain: String, key: Secret },
     Json(Value),
     Instances(Instances),
+    Hosts(Vec<Host>),
+    Addresses(Addresses),
     Names(Vec<String>),
 }
 
@@ -93,15 +120,74 @@ impl Instances {
     }
 }
 
-fn endpoint(Instance { node, service, checks }: &Instance, is_remote: bool) -> Option<Endpoint> {
+fn endpoint(instance: &Instance, is_remote: bool) -> Option<Endpoint> {
+    let (host, port) = location(&instance.node, &instance.service, is_remote)?;
+    let (status, weight) = health(instance);
+    Some(Endpoint { address: SocketAddr::new(host.parse().ok()?, port), status, weight })
+}
+
+fn location<'a>(node: &'a Node, service: &'a Service, is_remote: bool) -> Option<(&'a str, u16)> {
     let (host, port) = match service.tagged_addresses.get("wan").filter(|_| is_remote) {
         Some(wan) => (&wan.address, if wan.port == 0 { service.port } else { wan.port }),
         None if !service.address.is_empty() => (&service.address, service.port),
         None => (node.tagged_addresses.get("wan").filter(|_| is_remote).unwrap_or(&node.address), service.port),
     };
-    let address = SocketAddr::new(host.parse().ok()?, u16::try_from(port).ok().filter(|port| *port > 0)?);
+    Some((host, u16::try_from(port).ok().filter(|port| *port > 0)?))
+}
+
+/// The status and the weight.
+fn health(Instance { service, checks, .. }: &Instance) -> (CheckStatus, i64) {
     let status = checks.iter().map(|check| check.status).max().unwrap_or(CheckStatus::Passing);
     let weight = if status == CheckStatus::Warning { service.weights.warning } else { service.weights.passing };
-    let status = if weight < 1 { CheckStatus::Critical } else { status };
-    Some(Endpoint { address, status, weight: weight.clamp(1, WEIGHT_MAX) })
+    (if weight < 1 { CheckStatus::Critical } else { status }, weight.clamp(1, WEIGHT_MAX))
+}
+
+/// An instance whose address is a host name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Host {
+    pub(crate) name: String,
+    pub(crate) port: u16,
+    pub(crate) status: CheckStatus,
+}
+
+impl Host {
+    pub(crate) fn of(instance: &Instance, is_remote: bool) -> Option<Self> {
+        let (name, port) = location(&instance.node, &instance.service, is_remote)?;
+        let is_name = !name.is_empty() && name.parse::<IpAddr>().is_err();
+        is_name.then(|| Self { name: name.to_owned(), port, status: health(instance).0 })
+    }
+}
+
+/// The addresses that stand for a service. Most changes to its instances change nothing here.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Addresses {
+    pub(crate) has_instances: bool,
+    /// The virtual IP that servers have put into its instances.
+    pub(crate) assigned: BTreeSet<IpAddr>,
+    /// The tagged addresses `virtual` that its instances were registered with.
+    pub(crate) claimed: BTreeSet<IpAddr>,
+    /// The instances that may be dialed directly.
+    pub(crate) direct: BTreeSet<IpAddr>,
+}
+
+impl Addresses {
+    pub(crate) fn new(service: &str, instances: &[(Arc<Node>, Arc<Service>)], is_dialed_directly: bool) -> Self {
+        let mut addresses = Self { has_instances: !instances.is_empty(), ..Self::default() };
+        for (node, instance) in instances {
+            let tagged = |tag: &str| instance.tagged_addresses.get(tag)?.address.parse::<IpAddr>().ok();
+            if instance.kind == TERMINATING_GATEWAY {
+                addresses.assigned.extend(tagged(&format!("{VIRTUAL_IP_TAG}:{service}")));
+                continue;
+            }
+            addresses.assigned.extend(tagged(VIRTUAL_IP_TAG));
+            addresses.claimed.extend(tagged("virtual"));
+            let proxy = || quorate_json::value(instance.proxy.json()).unwrap_or_default();
+            if is_dialed_directly || proxy()["TransparentProxy"].has("DialedDirectly") {
+                addresses
+                    .direct
+                    .extend(location(node, instance, false).and_then(|(host, _)| host.parse::<IpAddr>().ok()));
+            }
+        }
+        addresses
+    }
 }

@@ -1,4 +1,4 @@
-//! xDS, the protocol that configures Envoy sidecars and gRPC programs. docs/internals/xds.md has the design.
+//! xDS, the protocol that configures Envoy and gRPC programs. docs/internals/xds.md has the design.
 //!
 //! | module | what it does |
 //! |---|---|
@@ -12,7 +12,7 @@
 //! **Invariants**
 //! - A stream reads with its own token, and lasts only while that may write its service.
 //! - An input that can't be read changes nothing that a proxy already has.
-//! - Every way into a service passes `plan::inbound::guard`, except the paths that its registration exposes.
+//! - Every way into a service passes `plan::guard`, in its sidecar or a terminating gateway, except the paths that its registration exposes.
 
 mod call;
 mod delta;
@@ -26,4 +26,5 @@ mod streams;
 mod wire;
 mod world;
 
+pub use self::plan::Site;
 pub use self::server::Server;

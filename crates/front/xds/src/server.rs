@@ -1,6 +1,5 @@
 //! Connections. Each carries one call, and ends with it.
 
-use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,6 +23,7 @@ use tracing::{debug, warn};
 
 use crate::call::{ARRIVING_BYTES_MAX, Call, Status};
 use crate::follow::Followed;
+use crate::plan::Site;
 use crate::resources::Encoder;
 use crate::streams::{self, Shared};
 
@@ -58,26 +58,35 @@ struct Inner {
 
 impl Server {
     /// A server whose tasks run on `host`. Building resources takes time, so that should not be the thread of consensus.
-    pub fn new(node: Handle, agent: Agent, host: Host, metrics: &Registry, connections_max: usize) -> Self {
-        let envoys = Arc::new(Mutex::new(BTreeMap::<u64, EnvoyStatus>::new()));
-        let streams = metrics.gauge("consul.xds.server.streams");
-        let troubled = metrics.gauge("quorate.xds.troubled");
-        let counted = envoys.clone();
-        metrics.before_reading(move || {
-            let envoys = counted.lock().or_abort();
-            streams.set(envoys.len() as f64);
-            troubled.set(envoys.values().filter(|it| it.problems.len() + it.rejections.len() > 0).count() as f64);
-        });
+    pub fn new(node: Handle, agent: Agent, site: Site, host: Host, metrics: &Registry, connections_max: usize) -> Self {
         let followed = Followed::new(node.clone(), host.clone());
-        Self(Arc::new(Inner {
-            shared: Shared { node, agent, followed, encoder: Encoder::default(), envoys },
+        let inner = Arc::new(Inner {
+            shared: Shared {
+                node,
+                agent,
+                site,
+                followed,
+                encoder: Encoder::default(),
+                envoys: Mutex::default(),
+                revoked: Mutex::default(),
+            },
             host,
             connections: Arc::new(Semaphore::new(connections_max)),
             connections_max,
             arriving: Arc::new(Semaphore::new(ARRIVING_BYTES_MAX)),
             calls: AtomicU64::new(0),
             quiet_until: Mutex::new(Instant::now()),
-        }))
+        });
+        let streams = metrics.gauge("consul.xds.server.streams");
+        let troubled = metrics.gauge("quorate.xds.troubled");
+        let counted = Arc::downgrade(&inner);
+        metrics.before_reading(move || {
+            let Some(inner) = counted.upgrade() else { return };
+            streams.set(inner.shared.envoys.lock().or_abort().len() as f64);
+            let statuses = inner.shared.statuses();
+            troubled.set(statuses.iter().filter(|it| it.problems.len() + it.rejections.len() > 0).count() as f64);
+        });
+        Self(inner)
     }
 
     /// Serves a connection once `opening`, such as a TLS handshake, is done. Drops it if there are too many.
@@ -96,9 +105,9 @@ impl Server {
         });
     }
 
-    /// The Envoys that are connected, the oldest first.
+    /// The Envoys that are connected, and those whose token was revoked.
     pub fn envoys(&self) -> Vec<EnvoyStatus> {
-        self.0.shared.envoys.lock().or_abort().values().cloned().collect()
+        self.0.shared.statuses()
     }
 }
 

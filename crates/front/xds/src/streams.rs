@@ -12,15 +12,14 @@ use quorate_base::panics::OrAbort as _;
 use quorate_grpc::Code;
 use quorate_node::Handle;
 use quorate_protocol::{Access, Caller, Resource};
-use quorate_state::Service;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, warn};
 
 use self::feed::Feed;
 use crate::call::{Call, Status};
 use crate::delta::{Delta, TooManyNames};
 use crate::follow::Followed;
-use crate::plan;
+use crate::plan::{self, Registration, Site};
 use crate::resources::{Encoder, Kind};
 use crate::wire::{DeltaRequest, Node, WorldRequest};
 use crate::world::World;
@@ -42,10 +41,30 @@ const LISTENER_RETRY: Duration = Duration::from_secs(10);
 pub(crate) struct Shared {
     pub(crate) node: Handle,
     pub(crate) agent: Agent,
+    pub(crate) site: Site,
     pub(crate) followed: Arc<Followed>,
     pub(crate) encoder: Encoder,
     /// By the number of their call.
-    pub(crate) envoys: Arc<Mutex<BTreeMap<u64, EnvoyStatus>>>,
+    pub(crate) envoys: Mutex<BTreeMap<u64, EnvoyStatus>>,
+    /// Those that have lost their permission, by id. They run on with what they have.
+    pub(crate) revoked: Mutex<BTreeMap<String, EnvoyStatus>>,
+}
+
+impl Shared {
+    /// The Envoys that are connected, the oldest first, and then those that have lost their permission.
+    pub(crate) fn statuses(&self) -> Vec<EnvoyStatus> {
+        self.forget_deregistered();
+        let mut all = Vec::from_iter(self.envoys.lock().or_abort().values().cloned());
+        all.extend(self.revoked.lock().or_abort().values().cloned());
+        all
+    }
+
+    fn forget_deregistered(&self) {
+        self.revoked
+            .lock()
+            .or_abort()
+            .retain(|id, _| self.agent.look(|machine| machine.services().get(&**id).is_some()));
+    }
 }
 
 type Ended = Result<Infallible, Status>;
@@ -91,11 +110,22 @@ async fn envoy(shared: &Shared, call: &mut Call, number: u64) -> Ended {
     let mut envoy = Envoy { shared, call, number, status, delta: Delta::default() };
     envoy.handle(first)?;
     let proxy = envoy.registration().await?;
-    let Some(service) = proxy.proxy_destination() else {
-        let what = if proxy.kind.is_empty() { "no proxy" } else { "a gateway, and Quorate serves only sidecars" };
-        return Err(Status::new(Code::Unimplemented, format!("{:?} is {what}", proxy.id)));
+    let Some(service) = proxy.identity() else {
+        let reason = format!("{:?} is neither a sidecar nor an ingress, terminating or mesh gateway", proxy.service.id);
+        return Err(Status::new(Code::Unimplemented, reason));
     };
-    as_service(shared, &caller, &service, envoy.serve(&service, proxy)).await
+    let Err(status) = as_service(shared, &caller, &service, envoy.serve(&service, proxy)).await;
+    let was_served = !envoy.status.service.is_empty();
+    if was_served && matches!(status.code, Code::PermissionDenied | Code::Unauthenticated) {
+        envoy.report(&[format!(
+            "it gets no more changes, also of intentions, until it has a new token: {}",
+            status.reason
+        )]);
+        let status = EnvoyStatus { is_current: false, ..envoy.status.clone() };
+        shared.revoked.lock().or_abort().insert(status.id.clone(), status);
+        shared.forget_deregistered();
+    }
+    Err(status)
 }
 
 fn checked(node: Option<Node>) -> Result<Node, Status> {
@@ -132,25 +162,29 @@ impl Envoy<'_> {
     }
 
     /// The proxy's registration, unless there is none or it is this one.
-    fn registered_except(&self, known: Option<&Service>) -> Option<Service> {
+    fn registered_except(&self, known: Option<&Registration>) -> Option<Registration> {
         let id = &*self.status.id;
-        self.shared
-            .agent
-            .look(|it| it.services().get(id).map(|it| &it.service).filter(|it| Some(*it) != known).cloned())
+        self.shared.agent.look(|machine| {
+            let service = &machine.services().get(id)?.service;
+            let checks = machine.exposed_checks(id);
+            let is_known = known.is_some_and(|known| known.service == *service && known.checks == checks);
+            (!is_known).then(|| Registration { service: service.clone(), checks })
+        })
+    }
+
+    fn awaits_defaults(&self) -> bool {
+        self.shared.agent.look(|machine| machine.awaited_defaults(&self.status.id).is_some())
     }
 
     /// Waits until the proxy is registered.
-    async fn registration(&mut self) -> Result<Service, Status> {
-        let agent = &self.shared.agent;
-        let mut changes = agent.changes();
+    async fn registration(&mut self) -> Result<Registration, Status> {
+        let mut changes = self.shared.agent.changes();
         loop {
             // Without its defaults, a proxy would start with the wrong protocol.
-            let defaults = async {
-                while agent.look(|machine| machine.awaited_defaults(&self.status.id).is_some()) {
-                    sleep(DEFAULTS_INTERVAL).await;
-                }
-            };
-            _ = timeout(DEFAULTS_TIMEOUT, defaults).await;
+            let deadline = Instant::now() + DEFAULTS_TIMEOUT;
+            while self.awaits_defaults() && Instant::now() < deadline {
+                sleep(DEFAULTS_INTERVAL).await;
+            }
             if let Some(proxy) = self.registered_except(None) {
                 return Ok(proxy);
             }
@@ -163,18 +197,30 @@ impl Envoy<'_> {
     }
 
     /// A proxy that is deregistered keeps its configuration, since it may still be draining.
-    async fn serve(&mut self, service: &str, mut proxy: Service) -> Ended {
-        debug!(proxy = proxy.id, envoy = self.status.version, "an Envoy has connected");
+    async fn serve(&mut self, service: &str, mut proxy: Registration) -> Ended {
+        debug!(proxy = proxy.service.id, envoy = self.status.version, "an Envoy has connected");
         self.status.service = service.to_owned();
         let mut changes = self.shared.agent.changes();
-        changes.mark_changed();
+        self.shared.revoked.lock().or_abort().remove(&self.status.id);
         let mut feed = Feed::new(self.shared, &self.call.caller);
         let mut retry_at = Instant::now();
+        let mut may_differ = true;
         loop {
-            let datacenter = self.shared.node.datacenter();
-            if let Some(offers) =
-                feed.offers(|source| plan::sidecar(source, &proxy, datacenter), |it| self.delta.has_cluster(it))?
-            {
+            // A proxy that is registered again goes on as it was until it has its central defaults back.
+            if may_differ && !self.awaits_defaults() {
+                may_differ = false;
+                if let Some(new) = self.registered_except(Some(&proxy)) {
+                    if new.identity().as_deref() != Some(service) {
+                        return Err(Status::new(Code::Aborted, "the proxy now belongs to a different service"));
+                    }
+                    proxy = new;
+                    feed.invalidate();
+                }
+            }
+            if let Some(offers) = feed.offers(
+                |source| plan::envoy(source, &proxy, &self.shared.site),
+                |kind, name| self.delta.has(kind, name),
+            )? {
                 while let Some(response) = self.delta.poll(offers) {
                     self.call.send(&response).await?;
                 }
@@ -187,13 +233,8 @@ impl Envoy<'_> {
                     retry_at = Instant::now() + LISTENER_RETRY;
                     self.delta.retry_listeners();
                 }
-                _ = changes.changed() => if let Some(new) = self.registered_except(Some(&proxy)) {
-                    if new.proxy_destination().as_deref() != Some(service) {
-                        return Err(Status::new(Code::Aborted, "the proxy now belongs to a different service"));
-                    }
-                    proxy = new;
-                    feed.invalidate();
-                },
+                _ = changes.changed() => may_differ = true,
+                () = sleep(DEFAULTS_INTERVAL), if may_differ => {}
             }
         }
     }
@@ -243,7 +284,10 @@ async fn serve_program(mut feed: Feed<'_>, call: &mut Call, id: &str, first: Wor
     world.handle(kind_of(&first.type_url)?, first)?;
     loop {
         let services = world.services();
-        if let Some(offers) = feed.offers(|source| plan::program(source, &services), |it| world.has_cluster(it))? {
+        if let Some(offers) = feed.offers(
+            |source| plan::program(source, &services),
+            |kind, name| kind == Kind::Cluster && world.has_cluster(name),
+        )? {
             while let Some(response) = world.poll(offers) {
                 call.send(&response).await?;
             }

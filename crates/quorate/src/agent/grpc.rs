@@ -15,7 +15,7 @@ use quorate_config::Settings;
 use quorate_http::Xds;
 use quorate_http::tls::Tls;
 use quorate_node::Handle;
-use quorate_xds::Server;
+use quorate_xds::{Server, Site};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::net::{TcpListener, UnixListener};
 use tracing::{info, warn};
@@ -66,7 +66,14 @@ pub(super) fn start(settings: &Settings, node: &Handle, agent: &Agent, metrics: 
     }
 
     let host = Host { tasks: thread.clone(), ..node.host().clone() };
-    let server = Server::new(node.clone(), agent.clone(), host.clone(), metrics, open_files::share_of_xds());
+    let server = Server::new(
+        node.clone(),
+        agent.clone(),
+        site(settings, node),
+        host.clone(),
+        metrics,
+        open_files::share_of_xds(),
+    );
     let listed = server.clone();
     let shown = Xds {
         addresses: addresses(&plain),
@@ -82,6 +89,15 @@ pub(super) fn start(settings: &Settings, node: &Handle, agent: &Agent, metrics: 
         host.spawn(serve(server.clone(), listener, tls.clone(), demand));
     }
     Some(Running { thread: thread.clone(), tls, shown: Arc::new(shown), _files: files })
+}
+
+fn site(settings: &Settings, node: &Handle) -> Site {
+    let zone = &settings.dns.zone;
+    Site {
+        datacenter: node.datacenter().to_owned(),
+        domains: [&zone.domain].into_iter().chain(&zone.alt_domain).cloned().collect(),
+        address: settings.addresses.advertise,
+    }
 }
 
 fn or_warn<T>(opened: anyhow::Result<T>) -> Option<T> {

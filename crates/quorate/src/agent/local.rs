@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use quorate_agent::catalog::NodeCatalog;
-use quorate_agent::{Agent, Settings as AgentSettings};
+use quorate_agent::{Agent, MeshSettings, Settings as AgentSettings};
 use quorate_base::Host;
 use quorate_http::{Hooks, Leaving, Local, Reloading, SettingToken};
 use quorate_node::Handle;
@@ -63,11 +63,13 @@ pub(super) fn start(
 /// The settings of the agent, except for where its files are.
 pub(super) fn agent_settings(settings: &Settings, node: &Handle) -> AgentSettings {
     let defaults = AgentSettings::default();
+    // Without gRPC there is no Envoy that could expose a check.
+    let expose_ports = settings.sidecars.expose_ports.clone().filter(|_| settings.grpc.is_on());
     AgentSettings {
         node: node.leader().registration().node.clone(),
         protected: OF_THE_SERVER.map(str::to_owned).into(),
         checks: settings.checks.clone(),
-        mesh: settings.sidecars.clone(),
+        mesh: MeshSettings { expose_ports, ..settings.sidecars.clone() },
         is_guarded: true,
         boot_id: std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok(),
         commands_max: open_files::commands_of_checks(defaults.commands_max),

@@ -81,6 +81,7 @@ pub(super) fn node_config(
         acl: settings.acl.enforced.clone().map(|acl| AclConfig { bootstrap_reset_file, ..acl }),
         connect: settings.connect.is_enabled,
         service_ca: settings.connect.ca.clone(),
+        domain: settings.dns.zone.domain.clone(),
         rotation_spread: settings.connect.rotation_spread,
         default_intention_policy: settings.entries.allows_by_default,
         web: Arc::new(SystemWeb),

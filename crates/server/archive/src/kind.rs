@@ -45,8 +45,8 @@ const KINDS: &[(u8, &str, &str, Use)] = &[
     (29, "ChunkingState", "unfinished writes", Bookkeeping),
     (30, "FederationState", "marks of datacenters", Bookkeeping),
     (31, "SystemMetadata", "marks of upgrades", Bookkeeping),
-    (32, "ServiceVirtualIP", "virtual addresses of services", LeftOut),
-    (33, "FreeVirtualIP", "free virtual addresses", Bookkeeping),
+    (32, "ServiceVirtualIP", "virtual addresses of services", Restored),
+    (33, "FreeVirtualIP", "free virtual addresses", Restored),
     (34, "KindServiceNames", "names of services by kind", Bookkeeping),
     (35, "PeeringWrite", "peerings", LeftOut),
     (38, "PeeringTrustBundleWrite", "trust bundles of peerings", LeftOut),
@@ -94,6 +94,10 @@ impl Kind {
     pub const AUTH_METHOD: Self = Self(27);
     /// A mark that Consul has finished a migration.
     pub const SYSTEM_METADATA: Self = Self(31);
+    /// The virtual IP of a service.
+    pub const VIRTUAL_IP: Self = Self(32);
+    /// The virtual IP that was given out last, or one that was released.
+    pub const FREE_VIRTUAL_IP: Self = Self(33);
 
     /// The kind with this number.
     pub(crate) fn from_number(number: u8) -> Self {

@@ -44,8 +44,21 @@ impl<'a> Signer<'a> {
 
     /// A service's certificate, followed by the intermediates, in PEM.
     pub fn sign_leaf(&self, datacenter: &str, service: &str, public_key: &[u8]) -> Result<String, Error> {
+        self.sign_leaf_for(&[], datacenter, service, public_key)
+    }
+
+    /// A service's certificate that also has DNS names. The caller must have checked that the service may use them.
+    pub fn sign_leaf_for(
+        &self,
+        hosts: &[String],
+        datacenter: &str,
+        service: &str,
+        public_key: &[u8],
+    ) -> Result<String, Error> {
         spiffe::check_service_name(service)?;
-        self.sign_request(&SigningRequest::of_service(self.cluster_id, datacenter, service), public_key)
+        let mut request = SigningRequest::of_service(self.cluster_id, datacenter, service);
+        request.names.extend(crate::template::host_names(hosts, [])?);
+        self.sign_request(&request, public_key)
     }
 
     /// Signs a certificate for the names in the request, and returns it with the intermediates, in PEM. The caller

@@ -78,7 +78,7 @@ impl Reader {
             created: field(&packed, "CreateIndex").unsigned(),
             modified: field(&packed, "ModifyIndex").unsigned(),
         };
-        Ok(Some(ConfigEntry { kind: kind.word().into(), name: entry.name().into(), body: entry.to_json(), stamp }))
+        Ok(Some(crate::stored_entry(kind.word().into(), entry.name().into(), entry.to_json(), stamp)))
     }
 
     /// Every source of `default/*`, even its wildcard, has precedence over those of `*/*`.

@@ -89,7 +89,8 @@ pub fn merge_defaults(defaults: &str, proxy: &str) -> String {
 /// upstreams, so all else in the merged proxy is a default.
 pub fn resolve_defaults(defaults: &str, proxy: &Value) -> Value {
     let merged = tree::stored(&merge_defaults(defaults, &proxy.to_string()));
-    let central = &tree::stored(defaults)["Service"]["UpstreamConfig"];
+    let service = &tree::stored(defaults)["Service"];
+    let central = &service["UpstreamConfig"];
     let has_gateway = |of: &Value| of["MeshGateway"].has("Mode");
     let overridden = central.items("Overrides").iter().filter(|it| has_gateway(it)).map(|it| it.text("Name"));
     let overridden: BTreeSet<_> = overridden.collect();
@@ -108,6 +109,7 @@ pub fn resolve_defaults(defaults: &str, proxy: &Value) -> Value {
     for name in ["Mode", "TransparentProxy", "MeshGateway", "Expose"] {
         resolved.fill(name, merged[name].clone());
     }
+    resolved.fill("Destination", service["Destination"].clone());
     resolved
 }
 

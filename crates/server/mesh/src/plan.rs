@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use crate::context::{Context, Error, Need, ensure};
 use crate::entry::{ENTRY_BYTES_MAX, Entry, related_services};
+use crate::gateways::stored_entry;
 use crate::graph;
 use crate::intentions::{Editor, Intention, IntentionId};
 use crate::kinds::Kind;
@@ -146,7 +147,7 @@ fn put(state: &State, context: &Context<'_>, entry: &Entry, cas: Option<Index>) 
     let bytes_max = old.map_or(0, |old| old.body.len()).max(ENTRY_BYTES_MAX);
     ensure!(body.len() <= bytes_max, "a config entry may have at most {ENTRY_BYTES_MAX} bytes, not {}", body.len());
     graph::check(state, entry.kind, entry.name(), &entry.tree)?;
-    let new = ConfigEntry { kind: entry.kind.word().into(), name: entry.name().into(), body, stamp: Stamp::default() };
+    let new = stored_entry(entry.kind.word().into(), entry.name().into(), body, Stamp::default());
     Ok(Plan { edit: Some(ConfigEdit::Put(Arc::new(new))), ..done })
 }
 

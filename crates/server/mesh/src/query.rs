@@ -13,7 +13,7 @@ use crate::kinds::{GLOBAL, Kind};
 use crate::permissions::read_need;
 use crate::shape::Shape;
 use crate::tree::{self, Tree, WILDCARD};
-use crate::{chain, defaults};
+use crate::{chain, defaults, gateways, transparent};
 
 /// A query about config entries, or about what follows from them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -71,6 +71,12 @@ pub enum ConfigQuery {
         /// The services that the proxy connects to.
         upstreams: Vec<String>,
     },
+    /// The services behind an ingress or a terminating gateway.
+    GatewayServices(String),
+    /// What a service's transparent proxy may call: a list of `Name` with `VirtualIPs`, or with `IsDestination`.
+    Upstreams(String),
+    /// The virtual IPs of a service, or with the empty name those of all: a list of `Name` with `VirtualIPs`.
+    VirtualIps(String),
 }
 
 /// The answer to a query.
@@ -122,12 +128,14 @@ impl ConfigQuery {
         let intentions = |name: &str| Need::new(Resource::Intention, Access::Read, name);
         match self {
             Self::Entry { kind, name } => read_need(kind, name).into_iter().collect(),
-            Self::Entries { .. } | Self::Intentions { .. } | Self::Intention(_) => Vec::new(),
+            Self::Entries { .. } | Self::Intentions { .. } | Self::Intention(_) | Self::VirtualIps(_) => Vec::new(),
             Self::Match { names, .. } => names.iter().map(|name| intentions(unqualified(name))).collect(),
             Self::Rules(service) => vec![Need::new(Resource::Service, Access::Write, service), intentions(service)],
             Self::Check { destination: service, .. }
             | Self::Chain { service, .. }
             | Self::ServiceDefaults(service)
+            | Self::GatewayServices(service)
+            | Self::Upstreams(service)
             | Self::ProxyDefaults { service, .. } => {
                 vec![Need::new(Resource::Service, Access::Read, service)]
             }
@@ -150,6 +158,14 @@ impl ConfigQuery {
             Self::Check { destination, .. } | Self::Rules(destination) => vec![to(destination), to(WILDCARD)],
             Self::Chain { .. } => [defaults(), Kind::ROUTING.map(all).into()].concat(),
             Self::ServiceDefaults(_) => defaults(),
+            Self::GatewayServices(gateway) => gateways::topics(state, gateway),
+            Self::Upstreams(_) => vec![
+                Topic::VirtualIps,
+                all(Kind::Intentions),
+                all(Kind::ServiceDefaults),
+                all(Kind::TerminatingGateway),
+            ],
+            Self::VirtualIps(_) => vec![Topic::VirtualIps],
             Self::ProxyDefaults { service, upstreams } => {
                 let kind = Kind::ServiceDefaults.word();
                 // Overrides name more upstreams, which only parsing would find.
@@ -170,14 +186,23 @@ impl ConfigQuery {
 
     /// Whether it has to parse entries, which takes milliseconds for large ones.
     pub fn is_long(&self) -> bool {
-        !matches!(self, Self::Entry { .. })
+        match self {
+            Self::Entry { .. } => false,
+            Self::VirtualIps(service) => service.is_empty(),
+            _ => true,
+        }
     }
 
     /// Whether a server without `connect` refuses it.
     pub fn needs_connect(&self) -> bool {
         !matches!(
             self,
-            Self::Entry { .. } | Self::Entries { .. } | Self::ServiceDefaults(_) | Self::ProxyDefaults { .. }
+            Self::Entry { .. }
+                | Self::Entries { .. }
+                | Self::ServiceDefaults(_)
+                | Self::ProxyDefaults { .. }
+                | Self::GatewayServices(_)
+                | Self::VirtualIps(_)
         )
     }
 
@@ -236,7 +261,32 @@ impl Reader<'_> {
             ConfigQuery::ProxyDefaults { service, upstreams } => {
                 defaults::collect(state, context, service, Some(upstreams)).to_string()
             }
+            ConfigQuery::GatewayServices(gateway) => {
+                self.of_services(gateways::services(state, gateway)?, |link| link["Service"].text("Name"))
+            }
+            ConfigQuery::Upstreams(service) => {
+                self.of_services(transparent::upstreams(state, context, service)?, |it| it.text("Name"))
+            }
+            ConfigQuery::VirtualIps(service) => {
+                let found = if service.is_empty() {
+                    transparent::check_format(state)?;
+                    state.virtual_ips().collect()
+                } else {
+                    Vec::from_iter(state.virtual_ip(service))
+                };
+                self.of_services(found.into_iter().map(|it| transparent::with_addresses(it)).collect(), |it| {
+                    it.text("Name")
+                })
+            }
         })
+    }
+
+    /// A list without the items whose service the caller may not read.
+    fn of_services(&mut self, mut items: Vec<Value>, service: fn(&Value) -> &str) -> String {
+        let count = items.len();
+        items.retain(|item| (self.context.allows)(Resource::Service, Access::Read, service(item)));
+        self.is_filtered |= items.len() < count;
+        Value::Array(items).to_string()
     }
 
     /// The permissions were checked for the names as the caller spelled them. Entries may have a different case.
@@ -253,6 +303,9 @@ impl Reader<'_> {
             }
             ConfigQuery::ServiceDefaults(service) | ConfigQuery::ProxyDefaults { service, .. } => {
                 shows(Kind::ServiceDefaults, service)
+            }
+            ConfigQuery::GatewayServices(gateway) => {
+                shows(Kind::IngressGateway, gateway) && shows(Kind::TerminatingGateway, gateway)
             }
             _ => true,
         }

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use crate::tree::stored;
 use crate::{
-    ConfigQuery, ConfigRequest, Context, Entry, Error, Identity, IntentionId, Outcome, Rules, archived, merge_defaults,
-    plan,
+    ConfigQuery, ConfigRequest, Context, Entry, Error, Identity, IntentionId, Outcome, Rules, archived,
+    check_host_names, merge_defaults, plan,
 };
 
 const OPEN: Context<'_> =
@@ -104,8 +104,9 @@ fn only_settings_without_effect_get_a_warning() {
     let mut cluster = Cluster::default();
     let plain = r#"name = "a" protocol = "http" upstream_config { defaults { connect_timeout_ms = 1 } }"#;
     assert_eq!(cluster.put("service-defaults", plain).unwrap(), "");
-    let mixed = r#"config { envoy_stats_tags = ["a=b"] } mode = "transparent" expose { checks = true }"#;
-    assert!(cluster.put("proxy-defaults", mixed).unwrap().ends_with("no effect: Expose.Checks, Mode"));
+    let mixed =
+        r#"config { envoy_stats_tags = ["a=b"] } mode = "transparent" envoy_extensions { name = "builtin/lua" }"#;
+    assert!(cluster.put("proxy-defaults", mixed).unwrap().ends_with("no effect: EnvoyExtensions"));
 }
 
 #[test]
@@ -232,4 +233,38 @@ fn the_more_specific_default_wins() {
     assert_eq!(stored(&merge_defaults(&own, proxy)), merged);
     let list = cluster.read(ConfigQuery::Entries { kind: "service-defaults".into(), filter: "Protocol == tcp".into() });
     assert!(list.contains(r#""Name":"db""#) && !list.contains("web"), "{list}");
+}
+
+#[test]
+fn only_an_ingress_gateway_gets_its_own_hosts_into_a_certificate() {
+    let mut cluster = Cluster::default();
+    cluster.put("proxy-defaults", HTTP).unwrap();
+    let hosts =
+        r#"hosts = ["Shop.example:8443", "server.dc1.consul", "*.dc1.consul", "server.dc2.consul", "*.dc1.example"]"#;
+    let entry =
+        format!(r#"name = "edge" listeners {{ port = 1 protocol = "http" services {{ name = "web" {hosts} }} }}"#);
+    assert_eq!(cluster.put("ingress-gateway", &entry).unwrap(), "");
+    let check = |service, host: &str| {
+        check_host_names(&cluster.state(), "dc1", "consul.", service, &[host.into()]).map(|it| it.concat())
+    };
+    assert_eq!(check("edge", "shop.example:8443").unwrap(), "shop.example");
+    assert_eq!(check("edge", "*.ingress.dc1.consul").unwrap(), "*.ingress.dc1.consul");
+    assert_eq!(check("edge", "*.dc1.example").unwrap(), "*.dc1.example");
+    assert_refused(check("edge", "bank.example"), "has no host");
+    for service in ["web", "Edge"] {
+        assert_refused(check(service, "shop.example"), "only the certificate of an ingress gateway");
+    }
+    for host in ["server.dc1.consul", "*.dc1.consul", "server.dc2.consul"] {
+        assert_refused(check("edge", host), "could pass for a server");
+    }
+}
+
+#[test]
+fn tls_to_a_service_behind_a_gateway_that_protects_less_than_it_seems_gets_a_warning() {
+    let put = |fields| {
+        Cluster::default().put("terminating-gateway", &format!(r#"name = "out" services {{ name = "db" {fields} }}"#))
+    };
+    assert!(put(r#"sni = "db.example""#).unwrap().ends_with("get plain text: db"));
+    assert!(put(r#"ca_file = "/ca""#).unwrap().ends_with("in CAFile has signed: db"));
+    assert_eq!(put(r#"ca_file = "/ca" sni = "db.example""#).unwrap(), "");
 }

@@ -19,15 +19,12 @@ pub fn warnings(entry: &Entry) -> Vec<String> {
     let texts = match entry.kind {
         Kind::Intentions => of_intentions(&entry.tree),
         Kind::ServiceDefaults | Kind::ProxyDefaults | Kind::Mesh | Kind::Resolver => of_settings(&entry.tree),
-        Kind::Router | Kind::Splitter => Vec::new(),
+        Kind::Router | Kind::Splitter | Kind::IngressGateway => Vec::new(),
+        Kind::TerminatingGateway => of_origination(&entry.tree),
         Kind::JwtProvider => unused("Quorate does not verify JWTs in the mesh"),
-        Kind::IngressGateway
-        | Kind::TerminatingGateway
-        | Kind::ApiGateway
-        | Kind::HttpRoute
-        | Kind::TcpRoute
-        | Kind::InlineCertificate
-        | Kind::FileCertificate => unused("Quorate does not configure gateways"),
+        Kind::ApiGateway | Kind::HttpRoute | Kind::TcpRoute | Kind::InlineCertificate | Kind::FileCertificate => {
+            unused("Quorate does not serve the API gateway")
+        }
         Kind::ExportedServices | Kind::SamenessGroup => unused("Quorate has no cluster peering or partitions"),
         Kind::RequestLimit | Kind::RateLimit => unused("set limits.request_limits on the servers instead"),
     };
@@ -69,14 +66,24 @@ fn of_intentions(tree: &Value) -> Vec<String> {
     texts
 }
 
+fn of_origination(tree: &Value) -> Vec<String> {
+    let with_only = |field, lacking| {
+        let services = tree.items("Services").iter().filter(|it| it.has(field) && !it.has(lacking));
+        Vec::from_iter(services.map(|service| service.text("Name")))
+    };
+    let plain =
+        listed("without CAFile, SNI has no effect, and these services get plain text", &with_only("SNI", "CAFile"));
+    let unnamed = listed(
+        "without SNI, these services may show any certificate that a CA in CAFile has signed",
+        &with_only("CAFile", "SNI"),
+    );
+    plain.into_iter().chain(unnamed).collect()
+}
+
 fn of_settings(tree: &Value) -> Vec<String> {
     let is_unserved = |name: &str, value: &Value| match name {
-        "Mode" => value == "transparent",
         "MutualTLSMode" => value == "permissive",
-        "Expose" => value.has("Checks"),
-        "TransparentProxy"
-        | "Destination"
-        | "RateLimits"
+        "RateLimits"
         | "EnvoyExtensions"
         | "Peering"
         | "PrioritizeByLocality"
@@ -85,7 +92,7 @@ fn of_settings(tree: &Value) -> Vec<String> {
         _ => false,
     };
     let names = tree.pairs().filter(|(name, value)| is_unserved(name, value));
-    let names = Vec::from_iter(names.map(|(name, _)| if name == "Expose" { "Expose.Checks" } else { name }));
+    let names = Vec::from_iter(names.map(|(name, _)| name.as_str()));
     let mut texts = Vec::from_iter(listed("these settings are stored, but have no effect", &names));
     if tree.items("EnvoyExtensions").iter().any(|extension| extension.has("Required")) {
         texts.push("an extension is required, so its Envoy sidecars deny all connections".into());

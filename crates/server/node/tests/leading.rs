@@ -11,8 +11,7 @@ use quorate_base::{Account, Host, MemoryDisk};
 use quorate_node::{Config, ConsensusConfig, Duty, Handle, Leader, Leadership, View};
 use quorate_protocol::codec::{FORMAT_FIRST, FORMAT_NEWEST};
 use quorate_protocol::{
-    Body, BoxFuture, Caller, Consistency, FORMAT_AUTOMATIC_MAX, NodeId, Proposal, ProposeError, Refusal, Request,
-    StatusFreshness,
+    Body, BoxFuture, Caller, Consistency, NodeId, Proposal, ProposeError, Refusal, Request, StatusFreshness,
 };
 use quorate_state::{
     Check, CheckStatus, KeyOperation, KeyValue, KeyVerb, Node, Operation, Record, Registration, RestoreStep, Service,
@@ -90,9 +89,9 @@ async fn added_duties_run_in_the_leaders_term() {
 }
 
 #[tokio::test]
-async fn the_newest_automatic_format_that_all_can_read_is_activated() {
+async fn the_newest_format_that_all_can_read_is_activated() {
     let node = start(Vec::new(), FORMAT_NEWEST).await;
-    until(&node, "the format is active", |state| state.format() == FORMAT_AUTOMATIC_MAX).await;
+    until(&node, "the format is active", |state| state.format() == FORMAT_NEWEST).await;
     let older = start(vec![Arc::new(WriteTerm)], FORMAT_FIRST).await;
     until(&older, "the server leads", |state| state.key(b"term").is_some()).await;
     assert_eq!(state(&older).format(), FORMAT_FIRST);

@@ -1,5 +1,6 @@
 //! Everything that can be asked of the state. The log consists of commands.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use uuid::Uuid;
@@ -77,6 +78,9 @@ pub enum Operation {
     /// Change nothing but the state's index, which then numbers a certificate for one of Consul's agents. Exists since
     /// format 12. Answered with [`crate::Response::Done`].
     AdvanceIndex,
+    /// Replace the manual virtual IPs of a service, and take them from any other. Exists since format 15. Answered with
+    /// [`crate::Response::Flag`]: whether the service has a virtual IP. If not, nothing changes.
+    SetManualIps(String, Vec<IpAddr>),
 }
 
 /// A step of a [migration](crate::Migration). All but those of a restore begin the next epoch.

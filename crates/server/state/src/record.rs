@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use crate::{
     AclEntry, Autopilot, BuiltInCa, Change, Check, ConfigEntry, FederationMember, Feed, Index, Key, KeyEntry,
-    Migration, Node, NodeCoordinate, PreparedQuery, Replica, Revocation, Service, ServiceCa, Session, Topic,
+    Migration, Node, NodeCoordinate, PreparedQuery, Replica, Revocation, Service, ServiceCa, Session, Topic, VirtualIp,
 };
 
 /// One piece of the state. Records can be in any order, except that services, sessions and coordinates come after their
@@ -59,6 +59,10 @@ pub enum Record {
     ServiceCa(Arc<ServiceCa>),
     /// How far a migration from Consul has come. Exists since format 11.
     Migration(Arc<Migration>),
+    /// The virtual IP of a service. Exists since format 15, like the next.
+    VirtualIp(Arc<VirtualIp>),
+    /// The virtual IP that was given out last, as an offset in their network.
+    LastVirtualIp(u32),
 }
 
 /// Something about other datacenters. It belongs to the cluster, so archives don't have it.
@@ -84,7 +88,10 @@ pub type Format = u8;
 pub const FORMAT_FIRST: Format = 1;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 14;
+pub const FORMAT_NEWEST: Format = 15;
+
+/// The first format in which services get virtual IPs. It also adds the requests of gateways.
+pub const FORMAT_OF_VIRTUAL_IPS: Format = 15;
 
 /// The first format that can express the doctor's requests. It adds nothing that is stored.
 pub const FORMAT_OF_DOCTOR: Format = 14;

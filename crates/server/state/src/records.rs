@@ -31,6 +31,7 @@ impl State {
             documents,
             federated,
             config,
+            virtual_ips,
             service_ca,
             migration,
             marks,
@@ -53,6 +54,8 @@ impl State {
             .chain(documents.changed.map(Record::DocumentsChanged))
             .chain(federated.records().map(|record| Record::Federation(Box::new(record))))
             .chain(config.iter().cloned().map(Record::Config))
+            .chain(virtual_ips.iter().cloned().map(Record::VirtualIp))
+            .chain((virtual_ips.last > 0).then_some(Record::LastVirtualIp(virtual_ips.last)))
             .chain(service_ca.iter().cloned().map(Record::ServiceCa))
             .chain(migration.iter().cloned().map(Record::Migration))
             .chain(keys.entries().map(|(key, entry)| Record::Key(key.clone(), entry.clone())))
@@ -154,6 +157,8 @@ impl StateBuilder {
             Record::Acl(entry) => Arc::make_mut(&mut state.acl).put(entry),
             Record::AclBootstrap(index) => Arc::make_mut(&mut state.acl).bootstrapped = Some(index),
             Record::Config(entry) => state.config.put(entry),
+            Record::VirtualIp(entry) => state.virtual_ips.put(entry),
+            Record::LastVirtualIp(offset) => state.virtual_ips.last = offset,
             Record::ServiceCa(saved) => state.service_ca = Some(saved),
             Record::Migration(saved) => state.migration = Some(saved),
             Record::Ca(saved) => state.ca = Some(saved),
@@ -251,12 +256,14 @@ fn carried_index(record: &Record) -> Index {
         | Record::Staged(_)
         | Record::Ca(_)
         | Record::Migration(_)
+        | Record::LastVirtualIp(_)
         | Record::Document(..)
         | Record::Federation(_) => {
             return 0;
         }
         Record::ServiceCa(ca) => return ca.modify_index.max(ca.roots_index),
         Record::Config(entry) => entry.stamp,
+        Record::VirtualIp(entry) => entry.stamp,
         Record::Key(_, entry) => entry.stamp,
         Record::Node(node) => node.stamp,
         Record::Service(service) => service.stamp,

@@ -1,6 +1,6 @@
 //! The state: its tables and its header.
 //!
-//! There are nine families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record
+//! There are ten families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record
 //! when each topic last changed. Nothing here is ever locked: readers hold a clone, and the single writer publishes a
 //! new clone after each batch.
 
@@ -11,7 +11,9 @@ use uuid::Uuid;
 use crate::apply::Staging;
 use crate::journal::Journal;
 use crate::marks::Marks;
-use crate::tables::{Acl, Catalog, Config, Coordinates, Documents, Federated, Keys, Queries, Sessions, Table};
+use crate::tables::{
+    Acl, Catalog, Config, Coordinates, Documents, Federated, Keys, Queries, Sessions, Table, VirtualIps,
+};
 use crate::{Autopilot, BuiltInCa, Format, Header, Index, Key, Migration, ServiceCa};
 
 /// The replicated data. Cloning it increments some twenty reference counts; all entries are shared.
@@ -32,6 +34,7 @@ pub struct State {
     pub(crate) documents: Documents,
     pub(crate) federated: Arc<Federated>,
     pub(crate) config: Config,
+    pub(crate) virtual_ips: VirtualIps,
     pub(crate) service_ca: Option<Arc<ServiceCa>>,
     /// `None` unless these servers take over from Consul's.
     pub(crate) migration: Option<Arc<Migration>>,
@@ -59,6 +62,7 @@ impl PartialEq for State {
             && self.documents == other.documents
             && self.federated == other.federated
             && self.config == other.config
+            && self.virtual_ips == other.virtual_ips
             && self.service_ca == other.service_ca
             && self.migration == other.migration
             && self.staging == other.staging

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use crate::tables::fold;
-use crate::{CheckStatus, Key, Reach, SessionId};
+use crate::{CheckStatus, INGRESS_GATEWAY, Key, Reach, SessionId};
 
 /// Something that can change. The names of nodes and services are folded here, since they match regardless of case; use
 /// the constructors.
@@ -64,7 +64,7 @@ pub enum Topic {
     Federation,
     /// How far the copies from other datacenters are.
     Replicas,
-    /// Like [`Topic::Service`], for the instances through which the mesh reaches a service.
+    /// Like [`Topic::Service`], for the proxies and the native instances of a service.
     MeshService(Arc<str>),
     /// Like [`Topic::Health`], for the same instances.
     MeshHealth(Arc<str>),
@@ -80,6 +80,8 @@ pub enum Topic {
     ServiceCa,
     /// Its roots and its trust domain.
     ServiceRoots,
+    /// All virtual IPs.
+    VirtualIps,
 }
 
 impl Topic {
@@ -103,7 +105,7 @@ impl Topic {
         Self::Health(fold(name).into())
     }
 
-    /// The instances through which the mesh reaches one service.
+    /// The proxies and the native instances of one service.
     pub fn mesh_service(name: &str) -> Self {
         Self::MeshService(fold(name).into())
     }
@@ -113,11 +115,13 @@ impl Topic {
         Self::MeshHealth(fold(name).into())
     }
 
-    /// The health of a service's instances, or of those through which the mesh reaches it.
+    /// The health of the instances through which a service is reached. Those of gateways have
+    /// [topics of their own](crate::State::gateway_topics).
     pub fn health_of(reach: Reach, name: &str) -> Self {
         match reach {
             Reach::Direct => Self::health(name),
             Reach::Mesh => Self::mesh_health(name),
+            Reach::Ingress => Self::config_kind(INGRESS_GATEWAY),
         }
     }
 

@@ -32,7 +32,7 @@ fn checks(method: &'static str) -> Read {
 pub(super) fn instances(reach: Reach, query: &HealthQuery) -> Result<Read, Error> {
     let HealthQuery { service, tags, only_passing, is_imported, meta, filter } = query;
     if *is_imported {
-        return Err(no_gateways());
+        return Err(not_served());
     }
     let wanted = tags.clone();
     let worst = if *only_passing { CheckStatus::Passing } else { CheckStatus::Critical };
@@ -44,13 +44,17 @@ pub(super) fn instances(reach: Reach, query: &HealthQuery) -> Result<Read, Error
     Ok(read
         .with("ServiceName", &**service)
         .with("Connect", reach == Reach::Mesh)
+        .with("Ingress", reach == Reach::Ingress)
         .tags(tags)
         .node_meta(meta)
         .filter(filter))
 }
 
-/// Quorate's servers have neither gateways nor peers, and answer with an empty list. For Consul's that may be wrong.
-pub(super) fn no_gateways() -> Error {
-    Refusal::Other("Quorate's agents don't serve gateways or peered clusters; ask a Consul agent or server".to_owned())
-        .into()
+/// Quorate's servers answer with an empty list. For Consul's that may be wrong.
+pub(super) fn not_served() -> Error {
+    Refusal::Other(
+        "Quorate's agents don't serve peered clusters or summaries of gateways; ask a Consul agent or server"
+            .to_owned(),
+    )
+    .into()
 }

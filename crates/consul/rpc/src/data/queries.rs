@@ -55,6 +55,7 @@ async fn answer(call: &Call, ask: &Ask) -> Result<Answered, Error> {
         Query::ChecksIn { status, meta, filter } => health::checks_in(*status).node_meta(meta).filter(filter),
         Query::Health(query) => health::instances(Reach::Direct, query)?,
         Query::MeshHealth(query) => health::instances(Reach::Mesh, query)?,
+        Query::IngressHealth(query) => health::instances(Reach::Ingress, query)?,
         Query::Summary(query) => return Box::pin(summaries::summary(call, query, ask)).await,
         Query::NodeEntries(node) => node_watch::entries(node),
         Query::NodeChange(node) => return Box::pin(node_watch::change(call, node, ask)).await,

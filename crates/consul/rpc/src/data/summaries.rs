@@ -11,7 +11,7 @@ use quorate_protocol::{
 use quorate_state::{Check, Node, Record, Service, State};
 
 use super::entries::{instance, list, node_entries};
-use super::health::no_gateways;
+use super::health::not_served;
 use super::operator;
 use super::read::{Read, derived};
 use crate::call::Call;
@@ -56,7 +56,7 @@ fn all_instances() -> Read {
 
 /// The empty answer about gateways, if that is the truth.
 fn nothing(gateways: usize) -> Result<Answer, Error> {
-    if gateways == 0 { Ok(Answer::Summary(Summary::Nothing)) } else { Err(no_gateways()) }
+    if gateways == 0 { Ok(Answer::Summary(Summary::Nothing)) } else { Err(not_served()) }
 }
 
 fn overview() -> Read {

@@ -35,6 +35,7 @@ pub(crate) async fn propose(call: &Call, operation: &Operation) -> Result<Reply,
         | Operation::Config(_)
         | Operation::SetServiceCa(_)
         | Operation::AdvanceIndex
+        | Operation::SetManualIps(..)
         | Operation::Migrate(..) => Err(Error::needs_quorate("this operation")),
     };
     response.map(Reply::Written)

@@ -14,7 +14,8 @@ use quorate_base::metrics::Registry;
 use quorate_base::{Host, MemoryDisk};
 use quorate_dns::{Listeners, Server, Settings, Zone};
 use quorate_node::{Config, ConsensusConfig, Handle};
-use quorate_protocol::{Caller, Consistency, FORMAT_AUTOMATIC_MAX, NodeId};
+use quorate_protocol::codec::FORMAT_NEWEST;
+use quorate_protocol::{Caller, Consistency, NodeId};
 use quorate_state::{Check, CheckStatus, Node, Operation, Registration, Service};
 use rustix::net::{AddressFamily, SocketType};
 use tokio::time::Instant;
@@ -55,7 +56,7 @@ pub(crate) fn start_on(address: IpAddr, settings: Settings) -> Running {
             let is_current = || {
                 node.reads()
                     .view_now(&Caller::itself(), Consistency::STALE)
-                    .is_some_and(|it| it.format() == FORMAT_AUTOMATIC_MAX)
+                    .is_some_and(|it| it.format() == FORMAT_NEWEST)
             };
             while !is_current() {
                 tokio::time::sleep(Duration::from_millis(1)).await;

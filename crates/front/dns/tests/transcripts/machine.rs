@@ -22,8 +22,8 @@ use quorate_dns::{
 use quorate_node::{Subject, Templates};
 use quorate_protocol::Execute;
 use quorate_state::{
-    Changes, Check, CheckStatus, Command, Node, Operation, PreparedQuery, Reach, Registration, Service, ServiceAddress,
-    State, Weights, parse_id,
+    Changes, Check, CheckStatus, Command, ConfigChange, ConfigEdit, FORMAT_OF_VIRTUAL_IPS, Node, Operation,
+    PreparedQuery, Reach, Registration, Response, Service, ServiceAddress, Stamp, State, Topic, Weights, parse_id,
 };
 
 use crate::transcripts::print;
@@ -46,11 +46,12 @@ struct Parts<'a>(&'a State, &'a [Subject]);
 
 impl Source for Parts<'_> {
     fn instances(&self, reach: Reach, name: &str) -> Option<(&State, u64)> {
-        let subject = match reach {
-            Reach::Direct => Subject::service(name),
-            Reach::Mesh => Subject::mesh(name),
-        };
+        let subject = Subject::instances(reach, name);
         self.1.contains(&subject).then_some((self.0, 0))
+    }
+
+    fn virtual_ip(&self, name: &str) -> Option<&State> {
+        self.1.contains(&Subject::virtual_ip(name)).then_some(self.0)
     }
 
     fn node(&self, name: &str) -> Option<&State> {
@@ -76,6 +77,9 @@ impl Machine {
             "node" => self.node(&words),
             "service" => self.service(&words),
             "check" => self.check(&words),
+            "gateway" => self.gateway(&words),
+            "finalize" => self.carry_out(Operation::ActivateFormat(FORMAT_OF_VIRTUAL_IPS)),
+            "connect" => self.carry_out(Operation::SetServiceCa(Box::default())),
             "query" => self.query(&words),
             "many" => self.many(words[0].parse().expect("a count"), words[1]),
             "set" => words.iter().for_each(|word| set(&mut self.settings, word)),
@@ -124,6 +128,7 @@ impl Machine {
                     let number = |text: &str| text.parse().expect("a weight");
                     service.weights = Weights { passing: number(passing), warning: number(warning) };
                 }
+                "kind" => service.kind = value.into(),
                 "native" => service.connect = quorate_mesh::parts::read(format!(r#"{{"Native":{value}}}"#)),
                 "proxy_for" => {
                     service.kind = "connect-proxy".into();
@@ -137,6 +142,15 @@ impl Machine {
         }
         let node = Node { name: words[0].into(), ..Node::default() };
         self.apply(Registration { node, service: Some(service), skip_node_update: true, ..Registration::default() });
+    }
+
+    /// `KIND NAME SERVICE`
+    fn gateway(&mut self, words: &[&str]) {
+        let body = format!(r#"{{"Services":[{{"Name":"{}"}}]}}"#, words[2]);
+        let entry = quorate_mesh::stored_entry(words[0].into(), words[1].into(), body, Stamp::default());
+        let change =
+            ConfigChange { since: self.state.last_change(&Topic::Config), edits: vec![ConfigEdit::Put(entry.into())] };
+        self.carry_out(Operation::Config(change.into()));
     }
 
     fn check(&mut self, words: &[&str]) {
@@ -207,7 +221,7 @@ impl Machine {
         self.log_index += 1;
         let mut changes = Changes::default();
         let response = self.state.apply(self.log_index, Command { now_ms: 1, operation }, &mut changes);
-        assert!(matches!(response, quorate_state::Response::Done), "{response:?}");
+        assert!(matches!(response, Response::Done | Response::Flag(true)), "{response:?}");
     }
 
     fn send(&mut self, packet: &[u8], words: &[&str]) -> String {

@@ -13,7 +13,7 @@ use std::path::Path;
 use self::machine::Machine;
 
 quorate_transcript::transcripts!(
-    play: addresses, client_agent, datacenters, mesh, messages, names_as_addresses, nodes, queries, services, settings,
+    play: addresses, client_agent, datacenters, gateways, mesh, messages, names_as_addresses, nodes, queries, services, settings,
     sizes, zone
 );
 

@@ -37,9 +37,10 @@ fn ask_service(call: &Call, reach: Reach) -> Result<Ask, Refused> {
     let tags = narrowing::tags(call)?;
     let meta = narrowing::node_meta(call)?;
     let filter = narrowing::filter(call);
-    let query = match reach {
-        Reach::Direct => Query::Instances { service, tags, meta, filter },
-        Reach::Mesh => Query::MeshInstances { service, tags, meta, filter },
+    let query = if reach == Reach::Mesh {
+        Query::MeshInstances { service, tags, meta, filter }
+    } else {
+        Query::Instances { service, tags, meta, filter }
     };
     Ok(Ask { query, options, form: Form::Instances })
 }

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use quorate_filter::Budget;
-use quorate_mesh::{ConfigQuery, HttpRequest, Outcome as Answer, Rules, Tree as _, Verdict};
+use quorate_mesh::{ConfigQuery, HttpRequest, Outcome as Answer, Rules, Tree as _, Verdict, subset_filter};
 use quorate_protocol::{Access, Consistency, FilterText, HealthQuery, Instance, Query, Resource, calls};
-use quorate_state::CheckStatus;
+use quorate_state::{CheckStatus, INGRESS_GATEWAY, TERMINATING_GATEWAY};
 use serde_json::{Value, json};
 
 use super::envoys;
@@ -70,8 +70,8 @@ impl Explanation<'_> {
     }
 
     async fn instances(&self, service: &str, datacenter: &str, filter: &str) -> Result<Vec<Instance>, Refused> {
-        let query =
-            HealthQuery { service: service.into(), filter: FilterText::new(filter.as_bytes()), ..Default::default() };
+        let filter = FilterText::new(subset_filter(filter).as_bytes());
+        let query = HealthQuery { service: service.into(), filter, ..Default::default() };
         let read = calls::read(Query::MeshHealth(Box::new(query)), Consistency::Default);
         Ok(self.call.ask_in(datacenter, read).await?.content().health()?.to_vec())
     }
@@ -85,19 +85,46 @@ impl Explanation<'_> {
     }
 
     fn add_proxies<'i>(&mut self, instances: impl IntoIterator<Item = &'i Instance>) {
-        let proxies = instances.into_iter().filter(|it| it.service.proxy_destination().is_some());
+        let proxies = instances.into_iter().filter(|it| !it.service.kind.is_empty());
         self.proxies.extend(proxies.map(|it| (it.node.name.clone(), it.service.id.clone())));
+    }
+
+    /// Whether the source is an ingress gateway. If so, this looks at its listeners and its instances.
+    async fn is_ingress(&mut self, destination: &str) -> Result<bool, Refused> {
+        let source = self.source;
+        let links = self.config(ConfigQuery::GatewayServices(source.into())).await.unwrap_or_default();
+        if links[0].text("GatewayKind") != INGRESS_GATEWAY {
+            return Ok(false);
+        }
+        match links.as_array().into_iter().flatten().find(|link| link["Service"].text("Name") == destination) {
+            Some(link) => self.note(format!("The gateway {source:?} has {destination:?} on port {}.", link["Port"])),
+            None => self.problem(format!("No listener of the gateway {source:?} has {destination:?}.")),
+        }
+        let query = HealthQuery { service: source.into(), ..HealthQuery::default() };
+        let answered = self.call.read(Query::Health(query.into())).await?;
+        let instances = answered.content().health()?;
+        if instances.is_empty() {
+            self.problem(format!("The gateway {source:?} has no instance that you may read."));
+        }
+        self.add_proxies(instances);
+        Ok(true)
     }
 
     /// Looks at the source's proxies. Returns the datacenter in which they call the destination.
     async fn upstream(&mut self, destination: &str) -> Result<String, Refused> {
         let source = self.source;
-        let instances = self.instances(source, "", "").await?;
+        if self.is_ingress(destination).await? {
+            return Ok(String::new());
+        }
+        let mut instances = self.instances(source, "", "").await?;
+        instances.retain(|it| it.service.kind != TERMINATING_GATEWAY);
         self.add_proxies(&instances);
         let proxies = instances.iter().filter(|it| !it.service.is_native());
         let upstreams = Vec::from_iter(proxies.map(|it| {
             let proxy = quorate_json::value(it.service.proxy.json()).unwrap_or_default();
-            proxy.items("Upstreams").iter().find(|it| it.text("DestinationName") == destination).cloned()
+            let listed = proxy.items("Upstreams").iter().find(|it| it.text("DestinationName") == destination);
+            // A transparent proxy has all upstreams that the intentions allow.
+            listed.cloned().or((proxy.text("Mode") == "transparent").then_some(Value::Null))
         }));
         let lacking = upstreams.iter().filter(|upstream| upstream.is_none()).count();
         match (instances.len(), upstreams.len()) {

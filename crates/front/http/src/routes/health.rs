@@ -10,9 +10,9 @@ use crate::call::Call;
 use crate::render::Form;
 use crate::reply::Refused;
 
-pub(super) const SERVICE: Action = Action::Ask(|call| ask_service(call, Reach::Direct, narrowing::instances(call)));
-pub(super) const IN_MESH: Action = Action::Ask(|call| ask_service(call, Reach::Mesh, narrowing::instances(call)));
-pub(super) const INGRESS: Action = Action::Ask(|call| ask_service(call, Reach::Direct, Instances::Unserved));
+pub(super) const SERVICE: Action = Action::Ask(|call| ask_service(call, Reach::Direct));
+pub(super) const IN_MESH: Action = Action::Ask(|call| ask_service(call, Reach::Mesh));
+pub(super) const INGRESS: Action = Action::Ask(|call| ask_service(call, Reach::Ingress));
 
 pub(super) fn ask_node(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
@@ -37,7 +37,7 @@ pub(super) fn ask_state(call: &Call) -> Result<Ask, Refused> {
     Ok(Ask { query, options, form: Form::Checks })
 }
 
-fn ask_service(call: &Call, reach: Reach, instances: Instances) -> Result<Ask, Refused> {
+fn ask_service(call: &Call, reach: Reach) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
     let service = call.named("Missing service name")?.into();
@@ -46,14 +46,10 @@ fn ask_service(call: &Call, reach: Reach, instances: Instances) -> Result<Ask, R
         service,
         tags: narrowing::tags(call)?,
         only_passing: passing == Some(true),
-        is_imported: instances == Instances::Unserved,
+        is_imported: narrowing::instances(call) == Instances::Unserved,
         meta: narrowing::node_meta(call)?,
         filter: narrowing::filter(call),
     };
     let form = if passing.is_some() { Form::Health } else { Form::HealthInvalidPassing };
-    let query = match reach {
-        Reach::Direct => Query::Health(Box::new(query)),
-        Reach::Mesh => Query::MeshHealth(Box::new(query)),
-    };
-    Ok(Ask { query, options, form })
+    Ok(Ask { query: Query::health(reach, query), options, form })
 }

@@ -13,7 +13,7 @@ use crate::reply::Refused;
 pub(super) enum Instances {
     /// Those that are registered here.
     Own,
-    /// Its gateways, or the instances of a peer. There are none.
+    /// The instances of a peer. There are none.
     Unserved,
 }
 

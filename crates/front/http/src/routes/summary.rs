@@ -1,8 +1,8 @@
 //! Summaries of the catalog: `/v1/internal/ui/`, `/v1/internal/federation-state*` and `/v1/operator/usage`.
 //!
-//! What only gateways or peering could fill is empty, as in [`mesh`], and needs the same permissions as in Consul.
+//! What only peering or federation through mesh gateways could fill is empty, as in [`mesh`], and needs the same permissions as in Consul.
 
-use quorate_protocol::{FilterText, Query, SummaryQuery};
+use quorate_protocol::{ConfigQuery, FilterText, Query, SummaryQuery};
 
 use super::narrowing::{self, Instances};
 use super::{Action, HandlerFuture, mesh};
@@ -63,8 +63,17 @@ pub(super) fn ask_services(call: &Call) -> Result<Ask, Refused> {
     Ok(Ask { query, options, form: Form::Summary(SummaryForm::List) })
 }
 
-/// The services behind a gateway, or their intentions.
-pub(super) fn ask_of_gateway(call: &Call) -> Result<Ask, Refused> {
+/// A page of Consul's web UI about a gateway. It is empty if the gateway has no services, and otherwise refused.
+pub(super) async fn of_gateway(call: Call) -> Result<Outcome, Refused> {
+    ask_of_gateway(&call)?;
+    let links = call.read(ConfigQuery::GatewayServices(call.rest_text().into()).into()).await;
+    if links.is_ok_and(|links| links.content().json().is_ok_and(|json| &**json != "[]")) {
+        return Err(Refused::internal("Quorate does not serve this summary; use /v1/catalog/gateway-services"));
+    }
+    Ok(answer(call, &ask_of_gateway, false).await)
+}
+
+fn ask_of_gateway(call: &Call) -> Result<Ask, Refused> {
     let options = options(call)?;
     Ok(ask(SummaryQuery::Links(call.named("Missing gateway name")?.into()), options, SummaryForm::List))
 }

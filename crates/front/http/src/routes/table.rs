@@ -277,7 +277,7 @@ const MESH: &[Entry] = &[
     ("/v1/agent/connect/ca/leaf/", &[get(To(Service, Write), service_ca::LEAF)]),
     ("/v1/agent/connect/ca/roots", &[get(Nothing, service_ca::AGENT_ROOTS)]),
     ("/v1/catalog/connect/", &[get(Nothing, catalog::CONNECT)]),
-    ("/v1/catalog/gateway-services/", &[get(Nothing, Ask(mesh::ask_gateway_services))]),
+    ("/v1/catalog/gateway-services/", &[get(To(Service, Read), Ask(mesh::ask_gateway_services))]),
     // For `service-defaults`. The permission depends on the kind.
     ("/v1/config", &[put(To(Service, Write), run!(config::put))]),
     ("/v1/config/", &[get(To(Service, Read), Ask(config::get)), delete(To(Service, Write), run!(config::delete))]),
@@ -324,7 +324,7 @@ const MESH: &[Entry] = &[
     // Newer than 1.13.
     ("/v1/exported-services", &[get(Cluster(Mesh, Read), mesh::SHARED_SERVICES)]),
     ("/v1/imported-services", &[get(Cluster(Mesh, Read), mesh::SHARED_SERVICES)]),
-    ("/v1/internal/service-virtual-ip", &[put(Nothing, run!(mesh::virtual_ip))]),
+    ("/v1/internal/service-virtual-ip", &[put(To(Mesh, Write), run!(mesh::set_virtual_ips))]),
 ];
 
 const INTERNAL: &[Entry] = &[
@@ -333,8 +333,8 @@ const INTERNAL: &[Entry] = &[
     ("/v1/internal/federation-states/mesh-gateways", &[get(Nothing, summary::MESH_GATEWAYS)]),
     ("/v1/internal/ui/catalog-overview", &[get(To(Operator, Read), summary::OVERVIEW)]),
     ("/v1/internal/ui/exported-services", &[get(Nothing, Ask(summary::ask_exported_services))]),
-    ("/v1/internal/ui/gateway-intentions/", &[get(To(Service, Read), Ask(summary::ask_of_gateway))]),
-    ("/v1/internal/ui/gateway-services-nodes/", &[get(To(Service, Read), Ask(summary::ask_of_gateway))]),
+    ("/v1/internal/ui/gateway-intentions/", &[get(To(Service, Read), run!(summary::of_gateway))]),
+    ("/v1/internal/ui/gateway-services-nodes/", &[get(To(Service, Read), run!(summary::of_gateway))]),
     ("/v1/internal/ui/metrics-proxy/", &[get(Nothing, summary::METRICS_PROXY)]),
     ("/v1/internal/ui/node/", &[get(Sees(Node), Ask(summary::ask_node))]),
     ("/v1/internal/ui/nodes", &[get(Sees(Node), Ask(summary::ask_nodes))]),

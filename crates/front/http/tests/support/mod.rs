@@ -12,7 +12,8 @@ use quorate_base::{Account, Host, MemoryNetwork};
 use quorate_http::{Server, Settings, Terms};
 use quorate_node::{Cluster, ClusterConfig, Config, ConsensusConfig, Handle, Joining, start_cluster};
 use quorate_peer::{Limits, Tls, TlsSettings};
-use quorate_protocol::{Caller, Consistency, FORMAT_AUTOMATIC_MAX, NodeId, PoolTags};
+use quorate_protocol::codec::FORMAT_NEWEST;
+use quorate_protocol::{Caller, Consistency, NodeId, PoolTags};
 use quorate_state::{Check, CheckStatus, Node, Registration, Service};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -144,7 +145,7 @@ pub(crate) async fn start_on_host(settings: Settings, terms: Terms, account_byte
     });
     // All that a new leader writes by itself, so that only the test changes the state from here on.
     let is_ready = |view: quorate_node::View| {
-        view.check("n1", "serfHealth").is_some() && view.format() == FORMAT_AUTOMATIC_MAX && view.autopilot().is_some()
+        view.check("n1", "serfHealth").is_some() && view.format() == FORMAT_NEWEST && view.autopilot().is_some()
     };
     let registered = async {
         while !node.reads().view_now(&Caller::anonymous(), Consistency::STALE).is_some_and(is_ready) {

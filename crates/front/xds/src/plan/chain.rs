@@ -26,6 +26,12 @@ impl Chain {
         self.0.has("Default")
     }
 
+    /// Whether config entries let callers dial each instance of the service.
+    pub(super) fn is_dialed_directly(&self) -> bool {
+        let mut own = self.0["Targets"].pairs().filter(|(_, it)| it["Service"] == self.0["ServiceName"]);
+        own.any(|(_, target)| target["TransparentProxy"].has("DialedDirectly"))
+    }
+
     /// How statistics name its service.
     pub(super) fn label(&self) -> String {
         format!("{}.default.default.{}", self.0.text("ServiceName"), self.0.text("Datacenter"))

@@ -6,9 +6,13 @@ use quorate_mesh::Tree as _;
 use serde_json::{Value, json};
 
 use super::settings::Settings;
-use super::{ads, duration, typed, with};
+use super::{ads, duration, extension, typed, with};
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Each caller builds the ring of each subset, at about 16 bytes an entry. Envoy would allow 128 times as many.
+const RING_SIZE_MAX: u64 = 1 << 16;
+/// The limits of a cluster that many callers share. Envoy's default of 1,024 is meant for one.
+const SHARED_LIMIT: u32 = 100_000;
 
 /// A cluster whose endpoints come over the stream.
 pub(super) fn discovered(name: &str) -> Value {
@@ -37,6 +41,31 @@ pub(super) fn of_upstream(name: &str, settings: Settings<'_>, connect_timeout: O
     with(discovered(name), fields)
 }
 
+/// Raises those limits of a cluster that are not set.
+pub(super) fn shared(mut cluster: Value) -> Value {
+    if cluster["circuit_breakers"].is_null() {
+        cluster["circuit_breakers"] = json!({"thresholds": [{}]});
+    }
+    for field in ["max_connections", "max_pending_requests", "max_requests"] {
+        cluster["circuit_breakers"]["thresholds"][0].fill(field, SHARED_LIMIT.into());
+    }
+    cluster
+}
+
+/// A cluster that sends traffic to the first of its members that has a healthy endpoint.
+pub(super) fn aggregate(name: &str, members: Vec<String>) -> Value {
+    let kind =
+        extension("envoy.clusters.aggregate", "clusters.aggregate.v3.ClusterConfig", json!({"clusters": members}));
+    json!({"name": name, "cluster_type": kind, "lb_policy": "CLUSTER_PROVIDED", "connect_timeout": duration(CONNECT_TIMEOUT)})
+}
+
+/// A cluster that connects to the address that a redirected connection was meant for.
+pub(super) fn original_destination(name: &str) -> Value {
+    shared(
+        json!({"name": name, "type": "ORIGINAL_DST", "lb_policy": "CLUSTER_PROVIDED", "connect_timeout": duration(CONNECT_TIMEOUT)}),
+    )
+}
+
 fn outlier_detection(check: Settings<'_>) -> Value {
     let percent = |key| (key, check.count(key).map(|percent| percent.min(100).into()));
     let failures = check.positive("consecutive_5xx").or(check.positive("max_failures"));
@@ -56,8 +85,9 @@ fn outlier_detection(check: Settings<'_>) -> Value {
 pub(super) fn balanced(mut cluster: Value, balancer: &Value) -> Value {
     cluster.fill("lb_policy", balancer.text("Policy").to_ascii_uppercase().into());
     let mut ring = Value::Null;
-    ring.fill("minimum_ring_size", balancer["RingHashConfig"]["MinimumRingSize"].clone());
-    ring.fill("maximum_ring_size", balancer["RingHashConfig"]["MaximumRingSize"].clone());
+    for (field, name) in [("minimum_ring_size", "MinimumRingSize"), ("maximum_ring_size", "MaximumRingSize")] {
+        ring.fill(field, balancer["RingHashConfig"][name].as_u64().map(|size| size.min(RING_SIZE_MAX)).into());
+    }
     cluster.fill("ring_hash_lb_config", ring);
     let choices = Settings(&balancer["LeastRequestConfig"]).positive("ChoiceCount");
     with(cluster, [("least_request_lb_config", choices.map(|count| json!({"choice_count": count})))])
@@ -65,7 +95,17 @@ pub(super) fn balanced(mut cluster: Value, balancer: &Value) -> Value {
 
 /// Has a cluster speak HTTP/2 if the protocol needs it.
 pub(super) fn speaking(cluster: Value, protocol: &str) -> Value {
-    const OPTIONS: &str = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
-    let options = || json!({OPTIONS: typed(OPTIONS, json!({"explicit_http_config": {"http2_protocol_options": {}}}))});
+    let options = || protocol_options(json!({"explicit_http_config": {"http2_protocol_options": {}}}));
     with(cluster, [("typed_extension_protocol_options", matches!(protocol, "http2" | "grpc").then(options))])
+}
+
+/// Has a cluster pass each request on in the version of HTTP that it came in.
+pub(super) fn speaking_like_the_caller(cluster: Value) -> Value {
+    let both = json!({"use_downstream_protocol_config": {"http_protocol_options": {}, "http2_protocol_options": {}}});
+    with(cluster, [("typed_extension_protocol_options", Some(protocol_options(both)))])
+}
+
+fn protocol_options(fields: Value) -> Value {
+    const OPTIONS: &str = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
+    json!({OPTIONS: typed(OPTIONS, fields)})
 }

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use quorate_mesh::Tree as _;
+use quorate_mesh::{Tree as _, subset_filter};
 use quorate_state::{CheckStatus, Reach};
 use serde_json::{Value, json};
 
 use super::tcp_address;
-use crate::inputs::{Data, Endpoint, Input, Instances, Known, Source};
+use crate::inputs::{Data, Endpoint, Input, Instances, Known, Selection, Source};
 use crate::resources::Version;
 
 /// With this, in percent, one healthy instance in a thousand keeps all traffic from failing over.
@@ -17,14 +17,19 @@ pub(crate) struct Assignment {
     pub(crate) cluster: String,
     /// The first that has a healthy instance gets the traffic.
     pub(super) groups: Vec<Group>,
+    /// Whether traffic may go on to other clusters, if none has.
+    pub(super) has_failover: bool,
 }
 
 /// The instances of one target.
 pub(super) struct Group {
-    pub(super) instances: Input,
+    /// `None` if only the gateways count.
+    pub(super) instances: Option<Input>,
     pub(super) only_passing: bool,
     /// The datacenter whose mesh gateways are called in their place.
     pub(super) gateways: Option<String>,
+    /// The datacenter whose mesh gateways come after those. If they are all critical, so are the instances.
+    pub(super) second_hop: Option<String>,
 }
 
 /// The instances of a group, and its gateways.
@@ -40,13 +45,29 @@ pub(crate) struct Endpoints<'a> {
 
 impl Group {
     pub(super) fn of(reach: Reach, target: &Value) -> Self {
-        let instances = Input::Instances {
+        let filter = target["Subset"].text("Filter");
+        let instances = Selection {
             reach,
             datacenter: target.text("Datacenter").into(),
             service: target.text("Service").into(),
-            filter: target["Subset"].text("Filter").into(),
+            filter: if reach == Reach::Mesh { subset_filter(filter) } else { filter.into() },
         };
-        Self { instances, only_passing: target["Subset"].has("OnlyPassing"), gateways: None }
+        Self { only_passing: target["Subset"].has("OnlyPassing"), ..Self::all(Input::Instances(instances)) }
+    }
+
+    pub(super) fn all(instances: Input) -> Self {
+        Self { instances: Some(instances), only_passing: false, gateways: None, second_hop: None }
+    }
+
+    /// The mesh gateways of a datacenter.
+    pub(super) fn gateways(datacenter: &str) -> Self {
+        Self { instances: None, only_passing: false, gateways: Some(datacenter.to_owned()), second_hop: None }
+    }
+
+    /// Whether any of its own instances is healthy, or it has none to look at.
+    fn is_up(&self, own: Option<&Data>) -> bool {
+        self.instances.is_none()
+            || own.and_then(instances).is_some_and(|it| it.endpoints.iter().any(|it| self.takes(it)))
     }
 
     fn takes(&self, endpoint: &Endpoint) -> bool {
@@ -55,6 +76,10 @@ impl Group {
 }
 
 impl Assignment {
+    pub(super) fn new(cluster: &str, groups: Vec<Group>) -> Self {
+        Self { cluster: cluster.to_owned(), has_failover: groups.len() > 1, groups }
+    }
+
     /// `None` until the first group is known. A datacenter to fail over to may take long to answer, or never do.
     pub(crate) fn resolve(&self, source: &mut dyn Source, problems: &mut Vec<String>) -> Option<Endpoints<'_>> {
         let mut endpoints = Endpoints { assignment: self, found: Vec::new(), is_provisional: false };
@@ -73,14 +98,14 @@ impl Assignment {
                 }
                 None
             };
-            let instances = read(&group.instances);
+            let is_cut_off =
+                group.second_hop.as_ref().is_some_and(|datacenter| are_down(&gateways(datacenter, &mut read)));
+            let instances = group.instances.as_ref().and_then(&mut read).filter(|_| !is_cut_off);
             let gateways = group.gateways.as_ref().map(|datacenter| gateways(datacenter, &mut read));
             endpoints.found.push((instances, gateways.unwrap_or_default()));
         }
         let is_healthy = |(group, (own, gateways)): (&Group, &Found)| {
-            let own = own.as_deref().and_then(instances);
-            own.is_some_and(|it| it.endpoints.iter().any(|it| group.takes(it)))
-                && (group.gateways.is_none() || !gateways.is_empty())
+            group.is_up(own.as_deref()) && (group.gateways.is_none() || !gateways.is_empty())
         };
         endpoints.is_provisional =
             endpoints.is_provisional && !self.groups.iter().zip(&endpoints.found).any(is_healthy);
@@ -88,16 +113,21 @@ impl Assignment {
     }
 }
 
+/// What the endpoints of a priority after the first have in their metadata, to choose their cluster's transport socket.
+pub(super) fn socket_match(priority: usize) -> Value {
+    json!({"priority": priority.to_string()})
+}
+
 fn gateways(datacenter: &str, read: &mut dyn FnMut(&Input) -> Option<Arc<Data>>) -> Vec<Arc<Data>> {
     let found = read(&Input::Gateways(datacenter.into()));
     let Some(Data::Names(names)) = found.as_deref() else { return Vec::new() };
-    let input = |name: &String| Input::Instances {
-        reach: Reach::Direct,
-        datacenter: datacenter.into(),
-        service: name.clone(),
-        filter: r#"Service.Kind == "mesh-gateway""#.into(),
-    };
-    names.iter().filter_map(|name| read(&input(name))).collect()
+    names.iter().filter_map(|name| read(&Input::Instances(Selection::of_gateway(datacenter, name)))).collect()
+}
+
+/// Whether there are gateways, and all are critical. Those with host names, or that the token can't read, are not known.
+fn are_down(gateways: &[Arc<Data>]) -> bool {
+    let mut endpoints = gateways.iter().filter_map(|data| instances(data)).flat_map(|it| &it.endpoints).peekable();
+    endpoints.peek().is_some() && endpoints.all(|it| it.status == CheckStatus::Critical)
 }
 
 fn instances(data: &Data) -> Option<&Instances> {
@@ -108,6 +138,7 @@ impl Endpoints<'_> {
     /// Differs if the [JSON](Self::json) does, and takes no look at each instance.
     pub(crate) fn version(&self) -> Version {
         let mut bytes = self.assignment.cluster.clone().into_bytes();
+        bytes.push(self.assignment.has_failover.into());
         for (group, (own, gateways)) in self.assignment.groups.iter().zip(&self.found) {
             bytes.extend([0, group.only_passing.into(), group.gateways.is_some().into(), own.is_some().into()]);
             bytes.extend(
@@ -122,11 +153,10 @@ impl Endpoints<'_> {
         let groups =
             self.assignment.groups.iter().zip(&self.found).enumerate().map(|(priority, (group, (own, gateways)))| {
                 let each = |data| instances(data).into_iter().flat_map(|it| &it.endpoints);
-                let own = own.as_deref().into_iter().flat_map(each);
                 let listed: Vec<_> = match group.gateways {
-                    None => own.map(|it| (it, group.takes(it))).collect(),
+                    None => own.as_deref().into_iter().flat_map(each).map(|it| (it, group.takes(it))).collect(),
                     Some(_) => {
-                        let is_up = own.into_iter().any(|it| group.takes(it));
+                        let is_up = group.is_up(own.as_deref());
                         gateways
                             .iter()
                             .flat_map(|it| each(it))
@@ -140,21 +170,25 @@ impl Endpoints<'_> {
                     listed.into_iter().filter(|(it, is_healthy)| (*is_healthy || is_last) && seen.insert(it.address));
                 json!({
                     "priority": priority, "locality": {}, "load_balancing_weight": 1,
-                    "lb_endpoints": Value::from_iter(listed.map(|(it, is_healthy)| endpoint(it, is_healthy))),
+                    "lb_endpoints": Value::from_iter(listed.map(|(it, is_healthy)| endpoint(it, is_healthy, priority))),
                 })
             });
         let mut json = json!({"cluster_name": self.assignment.cluster, "endpoints": Value::from_iter(groups)});
-        if self.found.len() > 1 {
+        if self.assignment.has_failover {
             json["policy"] = json!({"overprovisioning_factor": OVERPROVISIONING});
         }
         json
     }
 }
 
-fn endpoint(endpoint: &Endpoint, is_healthy: bool) -> Value {
-    json!({
+fn endpoint(endpoint: &Endpoint, is_healthy: bool, priority: usize) -> Value {
+    let mut json = json!({
         "endpoint": {"address": tcp_address(&endpoint.address.ip().to_string(), endpoint.address.port().into())},
         "health_status": if is_healthy { "HEALTHY" } else { "UNHEALTHY" },
         "load_balancing_weight": endpoint.weight,
-    })
+    });
+    if priority > 0 {
+        json["metadata"] = json!({"filter_metadata": {"envoy.transport_socket_match": socket_match(priority)}});
+    }
+    json
 }

@@ -6,7 +6,7 @@
 use quorate_mesh::{Comparison, Condition, ConfigQuery, Rules, Test, Tree as _, Verdict};
 use serde_json::{Value, json};
 
-use super::{Planner, Sidecar, ads_without_timeout, extension};
+use super::{Planner, ads_without_timeout, extension};
 use crate::inputs::{Data, Input, Known};
 use crate::resources::{Kind, Version};
 use crate::schema::TYPE_PREFIX;
@@ -32,40 +32,54 @@ impl Layer {
     }
 
     /// How a listener refers to its filter.
-    pub(super) fn reference(self) -> Value {
+    pub(super) fn reference(self, suffix: &str) -> Value {
         let (name, message) = self.name_and_message();
+        let name = format!("{name}{suffix}");
         let types = [format!("{TYPE_PREFIX}envoy.extensions.{message}")];
         json!({"name": name, "config_discovery": {"config_source": ads_without_timeout(), "type_urls": types}})
     }
 
-    fn filter(self, policies: &Value) -> Value {
+    fn filter(self, suffix: &str, policies: &Value) -> Value {
         let (name, message) = self.name_and_message();
         let mut fields = json!({"rules": {"action": "ALLOW", "policies": policies}});
         if let Self::Connections = self {
             fields.set("stat_prefix", "connect_authz".into());
         }
-        extension(name, message, fields)
+        extension(&format!("{name}{suffix}"), message, fields)
     }
 }
 
+/// The filter with this name that denies all. `None` if no service has such a filter.
+pub(crate) fn denying_filter(name: &str) -> Option<Value> {
+    let deny = |layer: Layer| Some(layer.filter(name.strip_prefix(layer.name_and_message().0)?, &json!({})));
+    deny(Layer::Connections).or_else(|| deny(Layer::Requests))
+}
+
+/// Why a service has no filters.
+pub(super) enum Unreadable {
+    /// The token may not read its intentions.
+    Refused(String),
+    NotYet,
+}
+
 /// Adds both filters, since the proxy may still have a listener of the other kind. Returns a digest of who may connect.
-pub(super) fn plan(planner: &mut Planner<'_>, sidecar: &Sidecar<'_>) -> Version {
-    let known = planner.look_up("the intentions", &Input::Config(ConfigQuery::Rules(sidecar.service.into())));
-    let text = match &known {
+pub(super) fn plan(
+    planner: &mut Planner<'_>,
+    service: &str,
+    settings: &Value,
+    suffix: &str,
+) -> Result<Version, Unreadable> {
+    let what = format!("the intentions of {service:?}");
+    let text = match &planner.look_up(&what, &Input::Config(ConfigQuery::Rules(service.into()))) {
         // It may be what authorizes requests.
-        _ if sidecar.proxy.items("EnvoyExtensions").iter().any(|extension| extension.has("Required")) => {
-            planner.report("a required Envoy extension is not served, so all callers are denied");
+        _ if settings.items("EnvoyExtensions").iter().any(|extension| extension.has("Required")) => {
+            planner
+                .report(format!("a required Envoy extension is not served, so all callers of {service:?} are denied"));
             String::new()
         }
         Known::Found(data) if let Data::Json(json) = &**data => json.to_string(),
-        Known::Refused(reason) => {
-            planner.plan.refusal = Some(format!("the intentions of {:?} can't be read: {reason}", sidecar.service));
-            String::new()
-        }
-        Known::Found(_) | Known::Pending | Known::Unavailable(_) => {
-            planner.is_guessing = true;
-            return Version::UNKNOWN;
-        }
+        Known::Refused(reason) => return Err(Unreadable::Refused(format!("{what} can't be read: {reason}"))),
+        Known::Found(_) | Known::Pending | Known::Unavailable(_) => return Err(Unreadable::NotYet),
     };
     let rules = Rules::from_json(&text);
     let mut allowed = Vec::new();
@@ -88,11 +102,11 @@ pub(super) fn plan(planner: &mut Planner<'_>, sidecar: &Sidecar<'_>) -> Version 
     for (number, policy) in conditional.into_iter().enumerate() {
         of_requests.set(&format!("consul-intentions-layer7-{number}"), policy);
     }
-    planner.add(Kind::Filter, Layer::Connections.filter(&of_connections)).fallback =
-        Some(Layer::Connections.filter(&json!({})));
-    planner.add(Kind::Filter, Layer::Requests.filter(&of_requests)).fallback =
-        Some(Layer::Requests.filter(&of_connections));
-    Version::of(of_connections.to_string().as_bytes())
+    planner.add(Kind::Filter, Layer::Connections.filter(suffix, &of_connections)).fallback =
+        Some(Layer::Connections.filter(suffix, &json!({})));
+    planner.add(Kind::Filter, Layer::Requests.filter(suffix, &of_requests)).fallback =
+        Some(Layer::Requests.filter(suffix, &of_connections));
+    Ok(Version::of(of_connections.to_string().as_bytes()))
 }
 
 fn policy(principals: Vec<Value>, condition: &Condition) -> Value {

@@ -1,11 +1,16 @@
 //! What all listeners are made of: the filter that passes traffic on, and access logs.
 
+use std::net::IpAddr;
+
 use quorate_mesh::Tree as _;
 use serde_json::{Value, json};
 
-use super::{Planner, Sidecar, extension, with};
+use super::{Planner, Proxy, ads, extension, with};
 
 pub(super) const HTTP_MANAGER: &str = "filters.network.http_connection_manager.v3.HttpConnectionManager";
+pub(super) const CONNECTION_LIMIT: &str = "filters.network.connection_limit.v3.ConnectionLimit";
+/// By default, Envoy would wait forever for a caller that never finishes the TLS handshake.
+pub(super) const HANDSHAKE_TIMEOUT: &str = "10s";
 const TRACING: &str = "envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager.Tracing";
 
 /// The fields of an access log unless a format is set, as in Consul's documentation.
@@ -35,10 +40,17 @@ const LOG_FIELDS: [(&str, &str); 23] = [
     ("requested_server_name", "%REQUESTED_SERVER_NAME%"),
 ];
 
-impl Sidecar<'_> {
-    /// A listener with one filter chain. `balance` is a setting such as `balance_inbound_connections`.
-    pub(super) fn listener(&self, name: &str, address: Value, direction: &str, chain: Value, balance: &str) -> Value {
-        let logs = &self.proxy["AccessLogs"];
+impl Proxy<'_> {
+    /// `balance` is a setting such as `balance_inbound_connections`.
+    pub(super) fn listener(
+        &self,
+        name: &str,
+        address: Value,
+        direction: &str,
+        chains: Vec<Value>,
+        balance: &str,
+    ) -> Value {
+        let logs = &self.json["AccessLogs"];
         // The filters log the rest.
         let unrouted = access_log(logs).filter(|_| !logs.has("DisableListenerLogs")).map(|mut log| {
             log[0].set("filter", json!({"response_flag_filter": {"flags": ["NR"]}}));
@@ -46,14 +58,24 @@ impl Sidecar<'_> {
         });
         let balance = (balance == "exact_balance").then(|| json!({"exact_balance": {}}));
         let listener =
-            json!({"name": name, "address": address, "traffic_direction": direction, "filter_chains": [chain]});
+            json!({"name": name, "address": address, "traffic_direction": direction, "filter_chains": chains});
         with(listener, [("access_log", unrouted), ("connection_balance_config", balance)])
     }
 
     pub(super) fn tcp_proxy(&self, statistics: &str, cluster: &str) -> Value {
         let fields = json!({"stat_prefix": statistics, "cluster": cluster});
-        let fields = with(fields, [("access_log", access_log(&self.proxy["AccessLogs"]))]);
+        let fields = with(fields, [("access_log", access_log(&self.json["AccessLogs"]))]);
         extension("envoy.filters.network.tcp_proxy", "filters.network.tcp_proxy.v3.TcpProxy", fields)
+    }
+
+    /// Adds to the fields of an HTTP filter that requests get a header with the caller's certificate.
+    pub(super) fn naming_the_caller(&self, mut fields: Value) -> Value {
+        if !self.mesh["HTTP"].has("SanitizeXForwardedClientCert") {
+            fields["forward_client_cert_details"] = json!("APPEND_FORWARD");
+            fields["set_current_client_cert_details"] =
+                json!({"subject": true, "cert": true, "chain": true, "dns": true, "uri": true});
+        }
+        fields
     }
 
     /// `fields` says where the routes are.
@@ -83,13 +105,28 @@ impl Sidecar<'_> {
             ("stat_prefix", Some(statistics.into())),
             ("http_filters", Some(filters.into())),
             ("tracing", tracing.or_else(|| Some(json!({"random_sampling": {}})))),
-            ("access_log", access_log(&self.proxy["AccessLogs"])),
+            ("access_log", access_log(&self.json["AccessLogs"])),
             ("http2_protocol_options", (protocol != "http").then(|| json!({}))),
             ("upgrade_configs", Some(json!([{"upgrade_type": "websocket"}]))),
             ("max_request_headers_kb", self.settings.positive("max_request_headers_kb").map(Value::from)),
         ];
         extension("envoy.filters.network.http_connection_manager", HTTP_MANAGER, with(fields, more))
     }
+}
+
+/// The fields of an HTTP filter whose routes are a resource of their own, so that a new router changes no listener.
+pub(super) fn routed_by(name: &str) -> Value {
+    json!({"rds": {"route_config_name": name, "config_source": ads()}})
+}
+
+/// Reads the server name of a TLS handshake, so that filter chains can match it.
+pub(super) fn tls_inspector() -> Value {
+    extension("envoy.filters.listener.tls_inspector", "filters.listener.tls_inspector.v3.TlsInspector", json!({}))
+}
+
+/// The range that has only this address.
+pub(super) fn address_range(address: IpAddr) -> Value {
+    json!({"address_prefix": address.to_string(), "prefix_len": if address.is_ipv4() { 32 } else { 128 }})
 }
 
 pub(super) fn router() -> Value {

@@ -5,6 +5,9 @@
 mod chain;
 mod clusters;
 mod endpoints;
+mod gateway;
+mod guard;
+mod headers;
 mod inbound;
 mod intentions;
 mod listeners;
@@ -14,18 +17,22 @@ mod settings;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod transparent;
 mod upstreams;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_mesh::Tree as _;
-use quorate_state::Service;
+use quorate_agent::ExposedCheck;
+use quorate_mesh::{ConfigQuery, Tree as _};
+use quorate_state::{INGRESS_GATEWAY, Service, TERMINATING_GATEWAY};
 use serde_json::{Value, json};
 
 pub(crate) use self::endpoints::Assignment;
+pub(crate) use self::intentions::denying_filter;
 pub(crate) use self::program::program;
 use self::settings::Settings;
 use self::tls::MeshTls;
@@ -61,54 +68,138 @@ struct Planner<'a> {
     is_pending: bool,
     /// Whether an input is missing that all clusters and listeners depend on.
     is_guessing: bool,
+    /// How many inputs were unavailable so far.
+    missing: usize,
 }
 
 /// A user's JSON that can't be read. Ours doesn't stand in for it, since theirs may be what protects the service.
 struct Invalid;
 
-/// A sidecar, and what all parts of its plan need.
-struct Sidecar<'a> {
+/// What proxies need to know of their agent.
+pub struct Site {
+    /// Its datacenter.
+    pub datacenter: String,
+    /// Its DNS domain and then any other, for the certificates of ingress gateways.
+    pub domains: Vec<String>,
+    /// Its address, which its health checks come from.
+    pub address: IpAddr,
+}
+
+/// A proxy, as its agent has it.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Registration {
+    pub(crate) service: Service,
+    pub(crate) checks: Vec<ExposedCheck>,
+}
+
+impl Registration {
+    /// The service that it acts as, unless it is neither a sidecar nor a gateway that is served.
+    pub(crate) fn identity(&self) -> Option<String> {
+        let is_gateway = [INGRESS_GATEWAY, TERMINATING_GATEWAY, MESH_GATEWAY].contains(&&*self.service.kind);
+        if is_gateway { Some(self.service.name.clone()) } else { self.service.proxy_destination() }
+    }
+}
+
+const MESH_GATEWAY: &str = "mesh-gateway";
+
+/// A sidecar or a gateway, and what all parts of its plan need.
+struct Proxy<'a> {
     registration: &'a Service,
     /// Its `Proxy`, with the central defaults.
-    proxy: &'a Value,
+    json: &'a Value,
     settings: Settings<'a>,
-    /// The service behind it.
+    /// The service that it acts as.
     service: &'a str,
-    datacenter: &'a str,
+    site: &'a Site,
     /// The config entry of that name.
     mesh: &'a Value,
     tls: MeshTls<'a>,
 }
 
-/// The plan for a sidecar; `None` while an input has had no answer.
-pub(crate) fn sidecar(source: &mut dyn Source, registration: &Service, datacenter: &str) -> Option<Plan> {
+impl Proxy<'_> {
+    /// The name by which callers ask for a service of this datacenter, or for a subset of it.
+    fn server_name(&self, service: &str, subset: &str) -> String {
+        let dot = if subset.is_empty() { "" } else { "." };
+        format!("{subset}{dot}{service}.default.{}", self.suffix_of(&self.site.datacenter))
+    }
+
+    /// How the names of a datacenter's services end.
+    fn suffix_of(&self, datacenter: &str) -> String {
+        format!("{datacenter}.internal.{}", quorate_ca::trust_domain(&self.tls.cluster_id))
+    }
+
+    /// The addresses of a destination, each with the name by which callers ask for it.
+    fn destination_names<'d>(
+        &self,
+        planner: &mut Planner<'_>,
+        service: &str,
+        destination: &'d Value,
+    ) -> BTreeMap<String, &'d str> {
+        let mut names = BTreeMap::new();
+        for address in destination.texts("Addresses") {
+            let name = format!("destination.{}", self.server_name(service, &address.replace([':', '.'], "-")));
+            if !is_host_name(address) && address.parse::<IpAddr>().is_err() {
+                planner
+                    .report(format!("the address {address:?} of {service:?} is left out, because it is no host name"));
+            } else if *names.entry(name.to_ascii_lowercase()).or_insert(address) != address {
+                planner.report(format!(
+                    "the address {address:?} of {service:?} is too similar to another; give it a destination of its own"
+                ));
+            }
+        }
+        names
+    }
+
+    /// How statistics name a service of this datacenter.
+    fn label(&self, service: &str) -> String {
+        format!("{service}.default.default.{}", self.site.datacenter)
+    }
+}
+
+/// Whether a text has only the characters of host names. With any other, Envoy might reject more than what has it.
+fn is_host_name(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
+}
+
+/// The plan for an Envoy; `None` while an input has had no answer.
+pub(crate) fn envoy(source: &mut dyn Source, registration: &Registration, site: &Site) -> Option<Plan> {
     let mut planner = Planner::new(source);
-    let proxy = &quorate_json::value(registration.proxy.json()).unwrap_or_default();
-    let service = proxy.text("DestinationServiceName");
+    let json = &quorate_json::value(registration.service.proxy.json()).unwrap_or_default();
+    let service = &registration.identity().unwrap_or_default();
     let mesh = &planner.json("the config entry mesh", Input::Mesh).unwrap_or_default();
     planner.is_guessing = planner.plan.is_partial;
-    let tls = MeshTls::plan(&mut planner, service, &mesh["TLS"]);
-    let sidecar = Sidecar { registration, proxy, settings: Settings(&proxy["Config"]), service, datacenter, mesh, tls };
-    inbound::plan(&mut planner, &sidecar);
-    for upstream in proxy.items("Upstreams").iter().filter(|upstream| !upstream.has("CentrallyConfigured")) {
-        upstreams::plan(&mut planner, &sidecar, upstream);
+    let tls = MeshTls::plan(&mut planner, &mesh["TLS"]);
+    let settings = Settings(&json["Config"]);
+    let proxy = Proxy { registration: &registration.service, json, settings, service, site, mesh, tls };
+    match &*registration.service.kind {
+        INGRESS_GATEWAY => gateway::ingress::plan(&mut planner, &proxy),
+        TERMINATING_GATEWAY => gateway::terminating::plan(&mut planner, &proxy),
+        MESH_GATEWAY => gateway::mesh::plan(&mut planner, &proxy),
+        _ => sidecar(&mut planner, &proxy, &registration.checks),
     }
-    let unserved = [
-        (proxy.text("Mode") == "transparent", "transparent mode is not served; only the listed upstreams are"),
-        (
-            proxy.text("MutualTLSMode") == "permissive",
-            "permissive mutual TLS is not served; callers need a certificate",
-        ),
-        (proxy["Expose"].has("Checks"), "Expose.Checks is not served; list the paths in Expose.Paths"),
-        (proxy.has("EnvoyExtensions"), "Envoy extensions are not served"),
-    ];
-    unserved.iter().filter(|(is_asked_for, _)| *is_asked_for).for_each(|(_, problem)| planner.report(problem));
+    if json.has("EnvoyExtensions") {
+        planner.report("Envoy extensions are not served");
+    }
     planner.finish()
+}
+
+fn sidecar(planner: &mut Planner<'_>, proxy: &Proxy<'_>, checks: &[ExposedCheck]) {
+    tls::add_leaf(planner, proxy.service);
+    inbound::plan(planner, proxy, checks);
+    for upstream in proxy.json.items("Upstreams").iter().filter(|upstream| !upstream.has("CentrallyConfigured")) {
+        upstreams::plan(planner, proxy, upstream);
+    }
+    if proxy.json.text("Mode") == "transparent" {
+        transparent::plan(planner, proxy);
+    }
+    if proxy.json.text("MutualTLSMode") == "permissive" {
+        planner.report("permissive mutual TLS is not served; callers need a certificate");
+    }
 }
 
 impl<'a> Planner<'a> {
     fn new(source: &'a mut dyn Source) -> Self {
-        Self { source, plan: Plan::default(), is_pending: false, is_guessing: false }
+        Self { source, plan: Plan::default(), is_pending: false, is_guessing: false, missing: 0 }
     }
 
     /// Reads an input. Planning goes on without it, so that all inputs are asked for at the same time.
@@ -126,14 +217,36 @@ impl<'a> Planner<'a> {
     fn read(&mut self, what: impl Display, input: Input) -> Option<Arc<Data>> {
         match self.look_up(what, &input) {
             Known::Found(data) => return Some(data),
-            Known::Unavailable(_) => self.plan.is_partial = true,
+            Known::Unavailable(_) => self.miss(),
             Known::Pending | Known::Refused(_) => {}
         }
         None
     }
 
+    /// Notes that an input is unavailable.
+    fn miss(&mut self) {
+        self.plan.is_partial = true;
+        self.missing += 1;
+    }
+
     fn json(&mut self, what: impl Display, input: Input) -> Option<Value> {
         if let Data::Json(json) = &*self.read(what, input)? { Some(json.clone()) } else { None }
+    }
+
+    /// Null if there is no such entry.
+    fn entry(&mut self, kind: &str, name: &str) -> Option<Value> {
+        let query = ConfigQuery::Entry { kind: kind.into(), name: name.into() };
+        self.json(format_args!("{kind}/{name}"), Input::Config(query))
+    }
+
+    /// Empty if it can't be read.
+    fn list(&mut self, what: impl Display, query: ConfigQuery) -> Vec<Value> {
+        if let Some(Value::Array(items)) = self.json(what, Input::Config(query)) { items } else { Vec::new() }
+    }
+
+    /// Empty if they can't be read.
+    fn names(&mut self, what: impl Display, input: Input) -> Vec<String> {
+        if let Some(Data::Names(names)) = self.read(what, input).as_deref() { names.clone() } else { Vec::new() }
     }
 
     /// A resource that a user has written, to replace ours.
@@ -198,6 +311,9 @@ fn ads_without_timeout() -> Value {
 }
 
 fn duration(duration: Duration) -> Value {
+    // People write Go's longest duration for "never", and Envoy would reject it.
+    const MAX: Duration = Duration::from_hours(100 * 365 * 24);
+    let duration = duration.min(MAX);
     format!("{}.{:09}s", duration.as_secs(), duration.subsec_nanos()).into()
 }
 

@@ -26,7 +26,7 @@ pub(crate) fn program(source: &mut dyn Source, services: &[String]) -> Option<Pl
             }
             planner.add(Kind::Cluster, cluster);
             let groups = chain.targets(resolver).into_iter().map(|target| Group::of(Reach::Direct, target)).collect();
-            planner.assign(Assignment { cluster: name, groups });
+            planner.assign(Assignment::new(&name, groups));
         }
         let routes = routes::table(service, routes::of_chain(&mut planner, &chain));
         let manager = json!({"route_config": routes, "http_filters": [router()]});

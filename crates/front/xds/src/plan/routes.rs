@@ -6,27 +6,63 @@ use serde_json::{Value, json};
 use super::chain::Chain;
 use super::intentions::string_matcher;
 use super::settings::Settings;
-use super::{Planner, duration, with};
+use super::{Planner, duration, headers, with};
+
+/// Envoy's limits on the name of a query parameter, and on the value of a header.
+const NAME_BYTES_MAX: usize = 1_024;
+const TEXT_BYTES_MAX: usize = 16_384;
 
 /// Routes for any host.
 pub(super) fn table(name: &str, routes: Value) -> Value {
     json!({"name": name, "virtual_hosts": [{"name": name, "domains": ["*"], "routes": routes}]})
 }
 
-/// The routes of a chain. One with a broken expression is left out, since Envoy would reject them all.
+/// One route that takes all requests.
+pub(super) fn for_all(action: Value) -> Value {
+    json!([{"match": {"prefix": "/"}, "route": action}])
+}
+
+pub(super) fn to_cluster(name: &str) -> Value {
+    for_all(json!({"cluster": name}))
+}
+
+/// Sends requests to a service's own instances, with the timeouts in its settings.
+pub(super) fn to_application(cluster: &str, settings: Settings<'_>) -> Value {
+    let timeouts = [("timeout", "local_request_timeout_ms"), ("idle_timeout", "local_idle_timeout_ms")];
+    with(json!({"cluster": cluster}), timeouts.map(|(field, key)| (field, settings.milliseconds(key).map(duration))))
+}
+
+/// The routes of a chain. One that Envoy would reject is left out, since it would take all others with it: on an ingress
+/// gateway, those of other services too.
 pub(super) fn of_chain(planner: &mut Planner<'_>, chain: &Chain) -> Value {
     let start = chain.start();
-    if !start.has("Routes") {
-        return json!([{"match": {"prefix": "/"}, "route": action(chain, start)}]);
+    let mut routes =
+        Vec::from_iter(start.items("Routes").iter().map(|edge| route(chain, chain.next(edge), &edge["Definition"])));
+    if routes.is_empty() {
+        routes.push(route(chain, start, &Value::Null));
     }
-    let routes = start.items("Routes").iter().filter_map(|edge| {
-        let report = |error| planner.report(format!("a route of {} is left out: {error}", chain.label()));
-        let condition = condition(&edge["Definition"]["Match"]["HTTP"]).map_err(report).ok()?;
-        let destination = &edge["Definition"]["Destination"];
-        let route = json!({"match": condition, "route": to_destination(action(chain, chain.next(edge)), destination)});
-        Some(with_header_edits(route, destination))
-    });
-    routes.collect()
+    let mut report = |error| planner.report(format!("a route of {} is left out: {error}", chain.label()));
+    routes.into_iter().filter_map(|route| route.map_err(&mut report).ok()).collect()
+}
+
+fn route(chain: &Chain, node: &Value, definition: &Value) -> Result<Value, String> {
+    let destination = &definition["Destination"];
+    let action = to_destination(action(chain, node)?, destination);
+    let route = json!({"match": condition(&definition["Match"]["HTTP"])?, "route": action});
+    let route = headers::with_edits(route, destination)?;
+    check_texts("", &route).map(|()| route)
+}
+
+/// Checks all texts in a part of a route for what Envoy allows in headers.
+fn check_texts(field: &str, part: &Value) -> Result<(), String> {
+    let bytes = if ["name", "key", "header_name"].contains(&field) { 1..=NAME_BYTES_MAX } else { 0..=TEXT_BYTES_MAX };
+    match part {
+        Value::String(text) if !bytes.contains(&text.len()) || text.contains(['\0', '\n', '\r']) => {
+            Err(format!("its {field} {:?} is empty, too long, or has a line break", format!("{text:.32}")))
+        }
+        Value::Array(items) => items.iter().try_for_each(|item| check_texts(field, item)),
+        _ => part.pairs().try_for_each(|(field, value)| check_texts(field, value)),
+    }
 }
 
 fn condition(http: &Value) -> Result<Value, String> {
@@ -57,7 +93,7 @@ fn condition(http: &Value) -> Result<Value, String> {
 }
 
 /// Sends requests to a resolver or a splitter.
-fn action(chain: &Chain, node: &Value) -> Value {
+fn action(chain: &Chain, node: &Value) -> Result<Value, String> {
     let timeout = |resolver: &Value| Settings(&resolver["Resolver"]).duration("RequestTimeout");
     let (mut action, timeout) = if node.has("Resolver") {
         (json!({"cluster": chain.cluster(node)}), timeout(node))
@@ -65,17 +101,22 @@ fn action(chain: &Chain, node: &Value) -> Value {
         let splits = node.items("Splits");
         let share = |split: &Value| {
             let hundredths = (split["Weight"].as_f64().unwrap_or_default() * 100.0).round() as u32;
-            with_header_edits(
+            headers::with_edits(
                 json!({"name": chain.cluster(chain.next(split)), "weight": hundredths}),
                 &split["Definition"],
             )
         };
         // A route has one timeout, so the longest must do for all.
         let longest = splits.iter().filter_map(|split| timeout(chain.next(split))).max();
-        (json!({"weighted_clusters": {"clusters": Value::from_iter(splits.iter().map(share))}}), longest)
+        let clusters: Value = splits.iter().map(share).collect::<Result<_, _>>()?;
+        (json!({"weighted_clusters": {"clusters": clusters}}), longest)
     };
-    action.fill("hash_policy", node["LoadBalancer"].items("HashPolicies").iter().filter_map(hash_policy).collect());
-    with(action, [("timeout", timeout.map(duration))])
+    action.fill("hash_policy", hash_policies(&node["LoadBalancer"]));
+    Ok(with(action, [("timeout", timeout.map(duration))]))
+}
+
+pub(super) fn hash_policies(balancer: &Value) -> Value {
+    balancer.items("HashPolicies").iter().filter_map(hash_policy).collect()
 }
 
 fn hash_policy(policy: &Value) -> Option<Value> {
@@ -108,20 +149,4 @@ fn to_destination(mut action: Value, destination: &Value) -> Value {
     // A negative timeout becomes zero, which switches it off.
     let timeout = |name| Some(destination.duration(name)).filter(|it| it.0 != 0).map(|it| duration(it.to_std()));
     with(action, [("timeout", timeout("RequestTimeout")), ("idle_timeout", timeout("IdleTimeout"))])
-}
-
-fn with_header_edits(mut message: Value, definition: &Value) -> Value {
-    for (field, direction) in [("RequestHeaders", "request"), ("ResponseHeaders", "response")] {
-        let edits = &definition[field];
-        let each = |(edit, how): (&str, &'static str)| {
-            edits[edit]
-                .pairs()
-                .map(move |(key, value)| json!({"header": {"key": key, "value": value}, "append_action": how}))
-        };
-        let added =
-            [("Add", "APPEND_IF_EXISTS_OR_ADD"), ("Set", "OVERWRITE_IF_EXISTS_OR_ADD")].into_iter().flat_map(each);
-        message.fill(&format!("{direction}_headers_to_add"), added.collect());
-        message.fill(&format!("{direction}_headers_to_remove"), edits["Remove"].clone());
-    }
-    message
 }

@@ -21,6 +21,10 @@ impl<'a> Settings<'a> {
         self.get(key).as_str().unwrap_or_default()
     }
 
+    pub(super) fn flag(self, key: &str) -> bool {
+        *self.get(key) == true || self.text(key) == "true"
+    }
+
     /// HCL makes a list of one out of a block.
     pub(super) fn block(self, key: &str) -> Self {
         Self(self.get(key).get(0).unwrap_or(self.get(key)))

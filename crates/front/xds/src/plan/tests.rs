@@ -1,7 +1,7 @@
 use quorate_mesh::{ConfigQuery, parts};
 
 use super::*;
-use crate::inputs::Instances;
+use crate::inputs::{Addresses, Instances};
 use crate::schema;
 
 /// A cluster in which `db` has the plain chain, and everybody may call everybody.
@@ -13,7 +13,7 @@ impl Source for Cluster {
         let chain = json!({"Protocol": "tcp", "StartNode": "r", "Nodes": {"r": {"Resolver": {"Target": "t"}}}, "Targets": {"t": target}});
         let data = match input {
             Input::Roots => Data::Roots { cluster_id: "id".into(), pem: "roots".into() },
-            Input::Leaf(_) => Data::Leaf { chain: "leaf".into(), key: "key".into() },
+            Input::Leaf(..) => Data::Leaf { chain: "leaf".into(), key: "key".into() },
             Input::Config(ConfigQuery::Rules(_)) => Data::Json(json!({"Default": {"Allowed": true}})),
             Input::Config(_) => Data::Json(json!({"Chain": chain})),
             Input::Mesh => Data::Json(Value::Null),
@@ -26,8 +26,14 @@ impl Source for Cluster {
 fn plan(mut proxy: Value, exception: fn(&Input) -> Option<Known>) -> Plan {
     proxy["DestinationServiceName"] = json!("web");
     proxy["Upstreams"] = json!([{"DestinationName": "db", "LocalBindPort": 9191}]);
-    let registration = Service { port: 21_000, proxy: parts::read(proxy.to_string()), ..Service::default() };
-    let plan = sidecar(&mut Cluster(exception), &registration, "dc1").unwrap();
+    plan_of("connect-proxy", &proxy, exception)
+}
+
+fn plan_of(kind: &str, proxy: &Value, exception: fn(&Input) -> Option<Known>) -> Plan {
+    let proxy = parts::read(proxy.to_string());
+    let service = Service { kind: kind.into(), name: "edge".into(), port: 21_000, proxy, ..Service::default() };
+    let site = Site { datacenter: "dc1".into(), domains: vec!["consul.".into()], address: [10, 0, 0, 1].into() };
+    let plan = envoy(&mut Cluster(exception), &Registration { service, checks: Vec::new() }, &site).unwrap();
     for ((kind, name), draft) in &plan.drafts {
         schema::encode(kind.message(), &draft.json).unwrap_or_else(|error| panic!("{name}: {error}"));
     }
@@ -49,7 +55,7 @@ fn is_rules(input: &Input) -> bool {
 #[test]
 fn a_new_certificate_changes_only_its_secret() {
     let renewed = |input: &Input| {
-        matches!(input, Input::Leaf(_))
+        matches!(input, Input::Leaf(..))
             .then(|| Known::Found(Arc::new(Data::Leaf { chain: "new".into(), key: "new".into() })))
     };
     let before = plan(json!({}), |_| None);
@@ -70,7 +76,7 @@ fn what_cannot_be_enforced_denies() {
 fn intentions_that_cannot_be_read_stay_as_they_are() {
     let plan = plan(json!({}), |it| is_rules(it).then(|| Known::Unavailable("No cluster leader".into())));
     assert!(plan.is_partial && policies(&plan).is_empty());
-    assert_eq!(plan.problems, ["the intentions: No cluster leader"]);
+    assert_eq!(plan.problems, [r#"the intentions of "web": No cluster leader"#]);
 }
 
 #[test]
@@ -106,9 +112,118 @@ fn a_broken_custom_listener_opens_nothing_and_holds_up_nothing_else() {
 #[test]
 fn endpoints_replace_nothing_while_the_datacenter_to_fail_over_to_is_unknown() {
     let group = |name| endpoints::Group::of(quorate_state::Reach::Mesh, &json!({"Datacenter": name}));
-    let assignment = Assignment { cluster: "db".into(), groups: vec![group("dc1"), group("dc2")] };
-    let far =
-        |it: &Input| matches!(it, Input::Instances { datacenter, .. } if datacenter == "dc2").then_some(Known::Pending);
+    let assignment = Assignment::new("db", vec![group("dc1"), group("dc2")]);
+    let far = |it: &Input| matches!(it, Input::Instances(it) if it.datacenter == "dc2").then_some(Known::Pending);
     assert!(assignment.resolve(&mut Cluster(far), &mut Vec::new()).unwrap().is_provisional);
     assert!(!assignment.resolve(&mut Cluster(|_| None), &mut Vec::new()).unwrap().is_provisional);
+}
+
+fn found(json: Value) -> Option<Known> {
+    Some(Known::Found(Arc::new(Data::Json(json))))
+}
+
+/// The gateway `edge` has `db`, and a service whose name Envoy would reject.
+fn linked(input: &Input) -> Option<Known> {
+    let link = |name| json!({"Service": {"Name": name}, "GatewayKind": "terminating-gateway", "FromWildcard": true});
+    match input {
+        Input::Config(ConfigQuery::GatewayServices(_)) => found(json!([link("db"), link("a*b")])),
+        _ => None,
+    }
+}
+
+#[test]
+fn a_terminating_gateway_guards_each_service_with_its_own_certificate() {
+    let plan = plan_of("terminating-gateway", &json!({}), linked);
+    let listener = of_kind(&plan, Kind::Listener)[0];
+    let [chain] = listener.items("filter_chains") else { panic!("{listener}") };
+    assert_eq!(chain["filter_chain_match"]["server_names"], json!(["db.default.dc1.internal.id.consul"]));
+    assert_eq!(chain["filters"][0]["name"], "envoy.filters.network.rbac.db");
+    assert!(chain["transport_socket"].to_string().contains("leaf.db"));
+    assert_eq!(listener["default_filter_chain"], json!({"filters": []}));
+    assert_eq!(plan.problems, [r#""a*b" is left out, because it can't be part of a host name"#]);
+}
+
+#[test]
+fn a_terminating_gateway_leaves_out_a_service_whose_intentions_it_may_not_read() {
+    let plan = plan_of("terminating-gateway", &json!({}), |it| {
+        if is_rules(it) { Some(Known::Refused("no".into())) } else { linked(it) }
+    });
+    assert!(plan.refusal.is_none() && of_kind(&plan, Kind::Listener)[0].items("filter_chains").is_empty());
+}
+
+#[test]
+fn a_mesh_gateway_passes_on_only_the_names_of_the_mesh() {
+    let plan = plan_of("mesh-gateway", &json!({}), |it| {
+        (*it == Input::Datacenters).then(|| Known::Found(Arc::new(Data::Names(vec!["dc1".into(), "dc2".into()]))))
+    });
+    let chains = of_kind(&plan, Kind::Listener)[0].items("filter_chains");
+    let names = Vec::from_iter(chains.iter().map(|chain| chain["filter_chain_match"].texts("server_names")));
+    assert_eq!(names, [["*.dc2.internal.id.consul"], ["*.dc1.internal.id.consul"]]);
+    assert_eq!(of_kind(&plan, Kind::Cluster)[0]["circuit_breakers"]["thresholds"][0]["max_connections"], 100_000);
+}
+
+#[test]
+fn no_instance_can_take_the_address_of_a_different_upstream() {
+    let plan = plan(json!({"Mode": "transparent"}), |input| match input {
+        Input::Config(ConfigQuery::Upstreams(_)) => found(json!([
+            {"Name": "db", "VirtualIPs": ["240.0.0.1", "10.0.0.1"]}, {"Name": "thief", "VirtualIPs": ["240.0.0.2"]},
+            {"Name": "outside", "IsDestination": true},
+        ])),
+        Input::Config(ConfigQuery::ProxyDefaults { .. }) => {
+            found(json!({"Service": {"Destination": {"Addresses": ["240.0.0.1", "10.0.0.1"], "Port": 80}}}))
+        }
+        Input::Addresses { service, .. } => {
+            let wanted = if service == "thief" { &["240.0.0.1", "10.0.0.1", "10.0.0.2"][..] } else { &["10.0.0.2"] };
+            let claimed = wanted.iter().map(|it| it.parse().unwrap()).collect();
+            Some(Known::Found(Arc::new(Data::Addresses(Addresses { claimed, ..Addresses::default() }))))
+        }
+        Input::Config(ConfigQuery::Chain { service, .. }) => {
+            let nodes = json!({"r": {"Resolver": {"Target": "t"}}});
+            found(
+                json!({"Chain": {"Protocol": "tcp", "StartNode": "r", "Nodes": nodes, "Targets": {"t": {"Name": service}}}}),
+            )
+        }
+        _ => None,
+    });
+    let chains = plan.drafts[&(Kind::Listener, "outbound_listener:127.0.0.1:15001".into())].json.items("filter_chains");
+    let cluster = |address: &str| {
+        let chain = chains.iter().find(|it| it["filter_chain_match"]["prefix_ranges"][0]["address_prefix"] == address);
+        chain.unwrap()["filters"][0]["typed_config"].text("cluster")
+    };
+    assert_eq!(["240.0.0.1", "10.0.0.1", "240.0.0.2", "10.0.0.2"].map(cluster), ["db", "db", "thief", ""]);
+    assert!(chains.iter().all(|chain| !chain.to_string().contains("outside")));
+}
+
+#[test]
+fn an_exposed_path_reaches_the_application_in_its_own_protocol() {
+    let path = |protocol, local, port| json!({"Path": "/a", "Protocol": protocol, "LocalPathPort": local, "ListenerPort": port});
+    let paths = [path("http", 80, 1), path("http2", 80, 2), path("http", 81, 3), path("http2", 81, 4)];
+    let plan = plan(json!({"LocalServicePort": 80, "Expose": {"Paths": paths}}), |_| None);
+    let exposed = of_kind(&plan, Kind::Cluster).into_iter().filter(|it| it.text("name").starts_with("exposed"));
+    let is_http2 =
+        Vec::from_iter(exposed.map(|it| (it.text("name"), it.to_string().contains("http2_protocol_options"))));
+    assert_eq!(
+        is_http2,
+        [("exposed_cluster_80", true), ("exposed_cluster_81", false), ("exposed_cluster_81_http2", true)]
+    );
+}
+
+#[test]
+fn a_route_that_envoy_would_reject_is_left_out_alone() {
+    let plan = plan(json!({}), |input| {
+        let Input::Config(ConfigQuery::Chain { .. }) = input else { return None };
+        let route = |destination| json!({"NextNode": "r", "Definition": {"Destination": destination}});
+        let routes = [
+            route(json!({"RequestHeaders": {"Set": {"Host": "a"}}})),
+            route(json!({"PrefixRewrite": "/a\n"})),
+            route(json!({"RequestTimeout": "2562047h47m16.854775807s"})),
+        ];
+        let nodes = json!({"s": {"Routes": routes}, "r": {"Resolver": {"Target": "t"}}});
+        found(
+            json!({"Chain": {"Protocol": "http", "StartNode": "s", "Nodes": nodes, "Targets": {"t": {"Name": "db"}}}}),
+        )
+    });
+    let [route] = of_kind(&plan, Kind::Routes)[0]["virtual_hosts"][0].items("routes") else { panic!("one is left") };
+    assert_eq!(route["route"]["timeout"], "3153600000.000000000s");
+    assert_eq!(plan.problems.len(), 2);
 }

@@ -12,69 +12,92 @@ const ROOTS: &str = "roots";
 pub(super) struct MeshTls<'a> {
     /// Empty while the roots are not known.
     pub(super) cluster_id: String,
-    leaf: String,
     /// `TLS` of the config entry `mesh`.
     rules: &'a Value,
 }
 
 impl<'a> MeshTls<'a> {
-    /// Adds the secrets of a service.
-    pub(super) fn plan(planner: &mut Planner<'_>, service: &str, rules: &'a Value) -> Self {
-        let mut tls = Self { cluster_id: String::new(), leaf: format!("leaf.{service}"), rules };
-        if let Some(Data::Roots { cluster_id, pem }) = planner.read("the roots", Input::Roots).as_deref() {
-            tls.cluster_id.clone_from(cluster_id);
-            planner.add(
-                Kind::Secret,
-                json!({"name": ROOTS, "validation_context": {"trusted_ca": {"inline_string": pem}}}),
-            );
-        } else {
+    /// Adds the roots.
+    pub(super) fn plan(planner: &mut Planner<'_>, rules: &'a Value) -> Self {
+        let roots = planner.read("the roots", Input::Roots);
+        let Some(Data::Roots { cluster_id, pem }) = roots.as_deref() else {
             planner.is_guessing = true;
-        }
-        if let Some(Data::Leaf { chain, key }) = planner.read("the certificate", Input::Leaf(service.into())).as_deref()
-        {
-            let own =
-                json!({"certificate_chain": {"inline_string": chain}, "private_key": {"inline_string": key.exposed}});
-            planner.add(Kind::Secret, json!({"name": tls.leaf, "tls_certificate": own}));
-        }
-        tls
+            return Self { cluster_id: String::new(), rules };
+        };
+        planner.add(Kind::Secret, json!({"name": ROOTS, "validation_context": {"trusted_ca": {"inline_string": pem}}}));
+        Self { cluster_id: cluster_id.clone(), rules }
+    }
+
+    /// Matches the id of a service.
+    pub(super) fn id(&self, datacenter: &str, service: &str) -> Value {
+        json!({"exact": quorate_ca::service_id(&self.cluster_id, datacenter, service)})
     }
 
     /// The transport socket of a listener. It takes any certificate of the mesh; the intentions decide.
-    pub(super) fn server(&self) -> Value {
-        let mut common = self.common(&self.rules["Incoming"]);
+    pub(super) fn server(&self, service: &str) -> Value {
+        let mut common = common(&self.rules["Incoming"], leaf(service));
         common.set("validation_context_sds_secret_config", secret(ROOTS));
-        let context = json!({"common_tls_context": common, "require_client_certificate": true});
-        extension("tls", "transport_sockets.tls.v3.DownstreamTlsContext", context)
+        downstream(json!({"common_tls_context": common, "require_client_certificate": true}))
     }
 
-    /// The transport socket of a cluster, which must have one of these ids. Envoy would take an empty list for any id.
-    pub(super) fn client(&self, sni: &str, id: Value, other_ids: Vec<Value>) -> Value {
-        let ids = [id].into_iter().chain(other_ids).map(|id| json!({"san_type": "URI", "matcher": id}));
-        let mut common = self.common(&self.rules["Outgoing"]);
+    /// The transport socket of a cluster, whose endpoints must have this id.
+    pub(super) fn client(&self, caller: &str, sni: &str, id: &Value) -> Value {
+        let mut common = common(&self.rules["Outgoing"], leaf(caller));
         common["combined_validation_context"] = json!({
-            "default_validation_context": {"match_typed_subject_alt_names": Value::from_iter(ids)},
+            "default_validation_context": {"match_typed_subject_alt_names": [{"san_type": "URI", "matcher": id}]},
             "validation_context_sds_secret_config": secret(ROOTS),
         });
-        let context = json!({"common_tls_context": common, "sni": sni});
-        extension("tls", "transport_sockets.tls.v3.UpstreamTlsContext", context)
+        upstream(json!({"common_tls_context": common, "sni": sni}))
     }
+}
 
-    fn common(&self, rules: &Value) -> Value {
-        let version = |name| rules.has(name).then(|| rules[name].clone());
-        let mut parameters = with(
-            json!({}),
-            [
-                ("tls_minimum_protocol_version", version("TLSMinVersion")),
-                ("tls_maximum_protocol_version", version("TLSMaxVersion")),
-            ],
-        );
-        // Envoy's clients stop at TLS 1.2 by default.
-        if rules.text("TLSMinVersion") == "TLSv1_3" {
-            parameters.fill("tls_maximum_protocol_version", "TLSv1_3".into());
-        }
-        parameters.fill("cipher_suites", rules.texts("CipherSuites").into_iter().map(cipher_suite).collect());
-        json!({"tls_params": parameters, "tls_certificate_sds_secret_configs": [secret(&self.leaf)]})
+/// Adds the certificate of a service. Returns whether there is one.
+pub(super) fn add_leaf(planner: &mut Planner<'_>, service: &str) -> bool {
+    add_certificate(planner, &format!("leaf.{service}"), service, Vec::new())
+}
+
+/// Adds the certificate that an ingress gateway shows to its clients, and returns a reference to it.
+pub(super) fn add_gateway_leaf(planner: &mut Planner<'_>, service: &str, hosts: Vec<String>) -> Option<Value> {
+    let name = format!("ingress.{service}");
+    add_certificate(planner, &name, service, hosts).then(|| secret(&name))
+}
+
+fn add_certificate(planner: &mut Planner<'_>, name: &str, service: &str, hosts: Vec<String>) -> bool {
+    let found = planner.read(format_args!("the certificate of {service:?}"), Input::Leaf(service.into(), hosts));
+    let Some(Data::Leaf { chain, key }) = found.as_deref() else { return false };
+    let own = json!({"certificate_chain": {"inline_string": chain}, "private_key": {"inline_string": key.exposed}});
+    planner.add(Kind::Secret, json!({"name": name, "tls_certificate": own}));
+    true
+}
+
+/// What both ends of TLS have: a reference to a certificate, and the versions and cipher suites in `rules`.
+pub(super) fn common(rules: &Value, certificate: Value) -> Value {
+    let version = |name| rules.has(name).then(|| rules[name].clone());
+    let mut parameters = with(
+        json!({}),
+        [
+            ("tls_minimum_protocol_version", version("TLSMinVersion")),
+            ("tls_maximum_protocol_version", version("TLSMaxVersion")),
+        ],
+    );
+    // Envoy's clients stop at TLS 1.2 by default.
+    if rules.text("TLSMinVersion") == "TLSv1_3" {
+        parameters.fill("tls_maximum_protocol_version", "TLSv1_3".into());
     }
+    parameters.fill("cipher_suites", rules.texts("CipherSuites").into_iter().map(cipher_suite).collect());
+    json!({"tls_params": parameters, "tls_certificate_sds_secret_configs": [certificate]})
+}
+
+pub(super) fn downstream(context: Value) -> Value {
+    extension("tls", "transport_sockets.tls.v3.DownstreamTlsContext", context)
+}
+
+pub(super) fn upstream(context: Value) -> Value {
+    extension("tls", "transport_sockets.tls.v3.UpstreamTlsContext", context)
+}
+
+fn leaf(service: &str) -> Value {
+    secret(&format!("leaf.{service}"))
 }
 
 fn secret(name: &str) -> Value {

@@ -5,26 +5,41 @@ use quorate_state::Reach;
 use serde_json::{Value, json};
 
 use super::chain::Chain;
-use super::endpoints::{Assignment, Group};
+use super::endpoints::{Assignment, Group, socket_match};
+use super::listeners::routed_by;
+use super::routes::to_cluster;
 use super::settings::Settings;
-use super::{Planner, Sidecar, ads, clusters, intentions, routes, tcp_address};
+use super::{Planner, Proxy, clusters, intentions, routes, tcp_address};
 use crate::inputs::{Data, Input, Known};
 use crate::resources::Kind;
 
 /// Where the listener of an upstream sends its traffic.
-struct Destination<'a> {
+pub(super) struct Target<'a> {
     /// The settings that may replace its listener.
     customizable: Settings<'a>,
     protocol: String,
     /// The name in statistics.
-    label: String,
+    pub(super) label: String,
     /// For TCP.
-    cluster: String,
+    pub(super) cluster: String,
     /// For HTTP.
-    routes: Value,
+    pub(super) routes: Value,
+    pub(super) is_dialed_directly: bool,
 }
 
-pub(super) fn plan(planner: &mut Planner<'_>, sidecar: &Sidecar<'_>, upstream: &Value) {
+impl Target<'_> {
+    /// The filter that passes traffic on. For HTTP, this adds routes with the name `id`.
+    pub(super) fn filter(&self, planner: &mut Planner<'_>, proxy: &Proxy<'_>, id: &str) -> Value {
+        let statistics = format!("upstream.{}", self.label.replace(':', "_"));
+        if !is_http(&self.protocol) {
+            return proxy.tcp_proxy(&statistics, &self.cluster);
+        }
+        planner.add(Kind::Routes, routes::table(id, self.routes.clone()));
+        proxy.http_manager(planner, &statistics, &self.protocol, routed_by(id))
+    }
+}
+
+pub(super) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &Value) {
     let name = upstream.text("DestinationName");
     let is_prepared = upstream.text("DestinationType") == "prepared_query";
     let mut id = if is_prepared { format!("prepared_query:{name}") } else { name.to_owned() };
@@ -41,13 +56,10 @@ pub(super) fn plan(planner: &mut Planner<'_>, sidecar: &Sidecar<'_>, upstream: &
             "the upstream {id:?} is left out: peers, namespaces, partitions and named ports are not served"
         ));
     }
-    let destination =
-        if is_prepared { prepared(planner, sidecar, upstream, &id) } else { service(planner, sidecar, upstream) };
-    let Some(destination) = destination else { return };
-    let custom = planner.custom(destination.customizable, "envoy_listener_json", Kind::Listener.message());
-    if let Some(listener) =
-        custom.ok().and_then(|it| it.or_else(|| listener(planner, sidecar, upstream, &id, destination)))
-    {
+    let target = if is_prepared { prepared(planner, proxy, upstream, &id) } else { service(planner, proxy, upstream) };
+    let Some(target) = target else { return };
+    let custom = planner.custom(target.customizable, "envoy_listener_json", Kind::Listener.message());
+    if let Some(listener) = custom.ok().and_then(|it| it.or_else(|| listener(planner, proxy, upstream, &id, &target))) {
         planner.add(Kind::Listener, listener);
     }
 }
@@ -55,10 +67,10 @@ pub(super) fn plan(planner: &mut Planner<'_>, sidecar: &Sidecar<'_>, upstream: &
 /// `None` if the upstream has no address.
 fn listener(
     planner: &mut Planner<'_>,
-    sidecar: &Sidecar<'_>,
+    proxy: &Proxy<'_>,
     upstream: &Value,
     id: &str,
-    to: Destination<'_>,
+    target: &Target<'_>,
 ) -> Option<Value> {
     let host = upstream.text_or("LocalBindAddress", "127.0.0.1");
     let (place, address) = match (upstream.int("LocalBindPort"), upstream.text("LocalBindSocketPath")) {
@@ -69,27 +81,20 @@ fn listener(
         }
         (port, _) => (format!("{host}:{port}"), tcp_address(host, port)),
     };
-    let statistics = format!("upstream.{}", to.label.replace(':', "_"));
-    // Routes are always a resource of their own, so that a new router changes no listener.
-    let filter = if is_http(&to.protocol) {
-        planner.add(Kind::Routes, routes::table(id, to.routes));
-        let fields = json!({"rds": {"route_config_name": id, "config_source": ads()}});
-        sidecar.http_manager(planner, &statistics, &to.protocol, fields)
-    } else {
-        sidecar.tcp_proxy(&statistics, &to.cluster)
-    };
+    let chain = json!({"filters": [target.filter(planner, proxy, id)]});
     let balance = Settings(&upstream["Config"]).text("balance_outbound_connections");
-    Some(sidecar.listener(&format!("{id}:{place}"), address, "OUTBOUND", json!({"filters": [filter]}), balance))
+    Some(proxy.listener(&format!("{id}:{place}"), address, "OUTBOUND", vec![chain], balance))
 }
 
-fn service<'a>(planner: &mut Planner<'_>, sidecar: &Sidecar<'_>, upstream: &'a Value) -> Option<Destination<'a>> {
+/// Adds the clusters of an upstream that is a service.
+pub(super) fn service<'a>(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &'a Value) -> Option<Target<'a>> {
     let name = upstream.text("DestinationName");
     let settings = Settings(&upstream["Config"]);
     let mut overrides = json!({});
     overrides.fill("OverrideProtocol", settings.text("protocol").to_ascii_lowercase().into());
     overrides
         .fill("OverrideConnectTimeout", settings.positive("connect_timeout_ms").map(|ms| format!("{ms}ms")).into());
-    let mode = upstream["MeshGateway"].text_or("Mode", sidecar.proxy["MeshGateway"].text("Mode"));
+    let mode = upstream["MeshGateway"].text_or("Mode", proxy.json["MeshGateway"].text("Mode"));
     overrides.fill("OverrideMeshGateway", (!mode.is_empty()).then(|| json!({"Mode": mode})).into());
     let what = format!("the upstream {name:?}");
     let input = Chain::input(name, upstream.text("Datacenter"), &overrides);
@@ -103,64 +108,91 @@ fn service<'a>(planner: &mut Planner<'_>, sidecar: &Sidecar<'_>, upstream: &'a V
     let mut custom = planner.custom(customizable, "envoy_cluster_json", Kind::Cluster.message()).ok()?;
     let mut last = String::new();
     for resolver in chain.resolvers() {
-        last = add_cluster(planner, sidecar, settings, (&chain, resolver), custom.take());
+        last = add_cluster(planner, proxy, settings, (&chain, resolver), custom.take());
     }
     let routes = if chain.is_default() { to_cluster(&last) } else { routes::of_chain(planner, &chain) };
-    Some(Destination { customizable, protocol: chain.protocol().into(), label: chain.label(), cluster: last, routes })
+    Some(Target {
+        customizable,
+        protocol: chain.protocol().into(),
+        label: chain.label(),
+        cluster: last,
+        routes,
+        is_dialed_directly: chain.is_dialed_directly(),
+    })
 }
 
-/// Returns its name.
+/// Adds the cluster of a resolver, and returns its name.
 fn add_cluster(
     planner: &mut Planner<'_>,
-    sidecar: &Sidecar<'_>,
+    proxy: &Proxy<'_>,
     settings: Settings<'_>,
     (chain, resolver): (&Chain, &Value),
     custom: Option<Value>,
 ) -> String {
-    let mut cluster = custom.unwrap_or_else(|| {
+    let ours = |name: &str| {
         let timeout = resolver["Resolver"].duration("ConnectTimeout").to_std();
-        let cluster = clusters::of_upstream(&chain.cluster(resolver), settings, Some(timeout));
+        let cluster = clusters::of_upstream(name, settings, Some(timeout));
         clusters::speaking(clusters::balanced(cluster, &resolver["LoadBalancer"]), chain.protocol())
-    });
-    let id = |target: &Value| {
-        let id = quorate_ca::service_id(&sidecar.tls.cluster_id, target.text("Datacenter"), target.text("Service"));
-        json!({"exact": id})
     };
-    let first = chain.target(resolver);
-    let targets = chain.targets(resolver);
-    let other_ids = targets.iter().map(|target| id(target)).filter(|other| *other != id(first)).collect();
-    cluster.set("transport_socket", sidecar.tls.client(first.text("SNI"), id(first), other_ids));
-    let group = |target: &Value| {
-        let gateways = match (target["MeshGateway"].text("Mode"), target.text("Datacenter")) {
-            (_, datacenter) if datacenter == sidecar.datacenter => None,
-            ("local", _) => Some(sidecar.datacenter.to_owned()),
-            ("remote", datacenter) => Some(datacenter.to_owned()),
-            _ => None,
-        };
-        Group { gateways, ..Group::of(Reach::Mesh, target) }
-    };
+    let cluster = custom.unwrap_or_else(|| ours(&chain.cluster(resolver)));
     let name = cluster.text("name").to_owned();
-    // A gateway routes by the name in the handshake, which is always that of the first target.
-    let mut groups = Vec::from_iter(targets.into_iter().map(group));
-    if groups.iter().skip(1).any(|group| group.gateways.is_some()) {
-        planner.report(format!("{name}: failover through mesh gateways is not served"));
-        let failover = groups.split_off(1);
-        groups.extend(failover.into_iter().filter(|group| group.gateways.is_none()));
+    let targets = chain.targets(resolver);
+    if targets.len() < 2 || targets.iter().all(|target| gateways_to(proxy, target).is_none()) {
+        let assignment = add_secured(planner, proxy, cluster, &targets);
+        planner.assign(assignment);
+        return name;
     }
-    planner.assign(Assignment { cluster: name.clone(), groups });
-    planner.add(Kind::Cluster, cluster);
+    // The targets may have the same gateways, and a cluster has each address only once.
+    let members = Vec::from_iter((0..targets.len()).map(|number| format!("failover-target~{number}~{name}")));
+    for (member, target) in members.iter().zip(targets) {
+        // When a datacenter dies, nobody says so. Envoy must be free to eject every way to it.
+        let mut cluster = ours(member);
+        cluster["outlier_detection"].fill("max_ejection_percent", 100.into());
+        let mut assignment = add_secured(planner, proxy, cluster, &[target]);
+        assignment.has_failover = true;
+        for group in
+            assignment.groups.iter_mut().filter(|group| group.gateways.as_ref() == Some(&proxy.site.datacenter))
+        {
+            group.second_hop = Some(target.text("Datacenter").to_owned());
+        }
+        planner.assign(assignment);
+    }
+    planner.add(Kind::Cluster, clusters::aggregate(&name, members));
     name
 }
 
-fn prepared<'a>(
-    planner: &mut Planner<'_>,
-    sidecar: &Sidecar<'_>,
-    upstream: &'a Value,
-    id: &str,
-) -> Option<Destination<'a>> {
+/// Adds a cluster with mutual TLS for targets in the order of failover. Returns where its endpoints are.
+fn add_secured(planner: &mut Planner<'_>, proxy: &Proxy<'_>, mut cluster: Value, targets: &[&Value]) -> Assignment {
+    // Each is asked for by its own name, which a terminating gateway routes by.
+    let mut sockets = targets.iter().map(|target| {
+        let id = proxy.tls.id(target.text("Datacenter"), target.text("Service"));
+        proxy.tls.client(proxy.service, target.text("SNI"), &id)
+    });
+    cluster.set("transport_socket", sockets.next().unwrap_or_default());
+    let matches = (1..).zip(sockets).map(|(priority, socket)| {
+        json!({"name": format!("failover-{priority}"), "match": socket_match(priority), "transport_socket": socket})
+    });
+    cluster.fill("transport_socket_matches", matches.collect());
+    let group = |target: &&Value| Group { gateways: gateways_to(proxy, target), ..Group::of(Reach::Mesh, target) };
+    let assignment = Assignment::new(cluster.text("name"), targets.iter().map(group).collect());
+    planner.add(Kind::Cluster, cluster);
+    assignment
+}
+
+/// The datacenter whose mesh gateways are the first hop to a target.
+fn gateways_to(proxy: &Proxy<'_>, target: &Value) -> Option<String> {
+    match (target["MeshGateway"].text("Mode"), target.text("Datacenter")) {
+        (_, datacenter) if datacenter == proxy.site.datacenter => None,
+        ("local", _) => Some(proxy.site.datacenter.clone()),
+        ("remote", datacenter) => Some(datacenter.to_owned()),
+        _ => None,
+    }
+}
+
+fn prepared<'a>(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &'a Value, id: &str) -> Option<Target<'a>> {
     let settings = Settings(&upstream["Config"]);
     let query = upstream.text("DestinationName");
-    let datacenter = upstream.text_or("Datacenter", sidecar.datacenter);
+    let datacenter = upstream.text_or("Datacenter", &proxy.site.datacenter);
     let instances = Input::Prepared { datacenter: datacenter.into(), name: query.into() };
     let known = planner.look_up(format_args!("the upstream {id:?}"), &instances);
     // No certificate has the empty name.
@@ -168,32 +200,29 @@ fn prepared<'a>(
         Known::Found(data) if let Data::Instances(found) = &**data => &found.service,
         _ => "",
     };
-    let trust_domain = quorate_ca::trust_domain(&sidecar.tls.cluster_id);
-    let sni = format!("{query}.default.{datacenter}.query.{trust_domain}");
+    let trust_domain = quorate_ca::trust_domain(&proxy.tls.cluster_id);
+    let name = format!("{query}.default.{datacenter}.query.{trust_domain}");
+    // A terminating gateway knows only the name of the service.
+    let sni =
+        if service.is_empty() { name.clone() } else { format!("{service}.default.{}", proxy.suffix_of(datacenter)) };
     let mut cluster =
         planner.custom(settings, "envoy_cluster_json", Kind::Cluster.message()).ok()?.unwrap_or_else(|| {
-            let cluster = clusters::of_upstream(&sni, settings, settings.milliseconds("connect_timeout_ms"));
+            let cluster = clusters::of_upstream(&name, settings, settings.milliseconds("connect_timeout_ms"));
             clusters::speaking(cluster, &settings.protocol())
         });
     cluster.set(
         "transport_socket",
-        sidecar.tls.client(&sni, intentions::in_any_datacenter(&trust_domain, service), Vec::new()),
+        proxy.tls.client(proxy.service, &sni, &intentions::in_any_datacenter(&trust_domain, service)),
     );
     let name = cluster.text("name").to_owned();
     planner.add(Kind::Cluster, cluster).is_provisional = matches!(known, Known::Unavailable(_));
-    planner.assign(Assignment {
-        cluster: name.clone(),
-        groups: vec![Group { instances, only_passing: false, gateways: None }],
-    });
-    Some(Destination {
+    planner.assign(Assignment::new(&name, vec![Group::all(instances)]));
+    Some(Target {
         customizable: settings,
         protocol: settings.protocol(),
         label: id.into(),
         routes: to_cluster(&name),
         cluster: name,
+        is_dialed_directly: false,
     })
-}
-
-fn to_cluster(name: &str) -> Value {
-    json!([{"match": {"prefix": "/"}, "route": {"cluster": name}}])
 }

@@ -1,17 +1,22 @@
 //! Keeps the offers for one client current. A change of health touches only the endpoints.
 
+use std::time::Duration;
+
 use quorate_grpc::Code;
 use quorate_protocol::Caller;
+use tokio::time::{Instant, sleep_until};
 
 use super::Shared;
 use crate::call::Status;
 use crate::follow::Subscriptions;
 use crate::inputs::Source;
-use crate::plan::{Assignment, Plan};
+use crate::plan::{Assignment, Draft, Plan, denying_filter};
 use crate::resources::{Encoder, Kind, Offer, Offers};
 
 /// How many problems are reported for one client.
 const PROBLEMS_MAX: usize = 32;
+/// After longer work, a stream rests for as long as that took. So a large gateway leaves the thread to others half the time.
+const WORK_WITHOUT_REST_MAX: Duration = Duration::from_millis(10);
 
 pub(super) struct Feed<'a> {
     encoder: &'a Encoder,
@@ -20,6 +25,7 @@ pub(super) struct Feed<'a> {
     instances: Subscriptions,
     needs_plan: bool,
     needs_endpoints: bool,
+    rests_until: Instant,
     /// `None` until there has been a plan.
     offers: Option<Offers>,
     assignments: Vec<Assignment>,
@@ -37,6 +43,7 @@ impl<'a> Feed<'a> {
             instances: subscriptions(),
             needs_plan: true,
             needs_endpoints: false,
+            rests_until: Instant::now(),
             offers: None,
             assignments: Vec::new(),
             problems: Vec::new(),
@@ -51,30 +58,42 @@ impl<'a> Feed<'a> {
 
     /// Waits until the offers may differ.
     pub(super) async fn changed(&mut self) {
+        if self.rests_until > Instant::now() {
+            sleep_until(self.rests_until).await;
+        }
+        // There is no plan while an input is pending, so making one for each answer would be in vain.
+        let settings = async {
+            self.settings.answered().await;
+            self.settings.changed().await;
+        };
         tokio::select! {
-            () = self.settings.changed() => self.needs_plan = true,
+            () = settings => self.needs_plan = true,
             () = self.instances.changed() => self.needs_endpoints = true,
         }
     }
 
-    /// The offers as they are now. The last plan holds until `plan` has an answer for each of its inputs. `has_cluster`
-    /// says which clusters the client has.
+    /// The offers as they are now. The last plan holds until `plan` has an answer for each of its inputs. `has` says
+    /// which resources the client has.
     pub(super) fn offers(
         &mut self,
         plan: impl FnOnce(&mut dyn Source) -> Option<Plan>,
-        has_cluster: impl Fn(&str) -> bool,
+        has: impl Fn(Kind, &str) -> bool,
     ) -> Result<Option<&Offers>, Status> {
+        let began = Instant::now();
         if std::mem::take(&mut self.needs_plan) {
             if let Some(plan) = plan(&mut self.settings) {
                 if let Some(reason) = plan.refusal {
                     return Err(Status::new(Code::FailedPrecondition, reason));
                 }
-                self.adopt(plan, &has_cluster);
+                self.adopt(plan, &has);
             }
             self.settings.sweep();
         }
         if std::mem::take(&mut self.needs_endpoints) {
             self.refresh_endpoints();
+        }
+        if began.elapsed() > WORK_WITHOUT_REST_MAX {
+            self.rests_until = Instant::now() + began.elapsed();
         }
         Ok(self.offers.as_ref())
     }
@@ -85,9 +104,20 @@ impl<'a> Feed<'a> {
 
     fn adopt(
         &mut self,
-        Plan { drafts, assignments, mut problems, is_partial, .. }: Plan,
-        has_cluster: &dyn Fn(&str) -> bool,
+        Plan { mut drafts, assignments, mut problems, is_partial, .. }: Plan,
+        has: &dyn Fn(Kind, &str) -> bool,
     ) {
+        // A client may keep a listener that is no longer planned. Intentions that are no longer followed must admit nobody.
+        let filters = self.offers.iter().flat_map(|offers| offers.by_kind[Kind::Filter].keys());
+        for name in filters.filter(|name| has(Kind::Filter, name)) {
+            if let Some(json) = denying_filter(name) {
+                drafts.entry((Kind::Filter, name.clone())).or_insert(Draft {
+                    json,
+                    fallback: None,
+                    is_provisional: false,
+                });
+            }
+        }
         let mut offers = Offers { is_partial, ..Offers::default() };
         for ((kind, name), draft) in drafts {
             let fallback = draft.fallback.and_then(|json| self.encoder.encode(kind, json).ok());
@@ -101,7 +131,9 @@ impl<'a> Feed<'a> {
         }
         // A client may go on using a cluster that is no longer planned, so its endpoints must stay current.
         let mut before = std::mem::replace(&mut self.assignments, assignments);
-        before.retain(|old| has_cluster(&old.cluster) && self.assignments.iter().all(|new| new.cluster != old.cluster));
+        before.retain(|old| {
+            has(Kind::Cluster, &old.cluster) && self.assignments.iter().all(|new| new.cluster != old.cluster)
+        });
         self.assignments.extend(before);
         // The old ones are dropped only now, so that unchanged resources were not encoded again.
         if let Some(mut old) = self.offers.take() {

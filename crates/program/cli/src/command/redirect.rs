@@ -91,7 +91,10 @@ fn add_proxy(redirection: &mut Redirection, service: &Value, checks: &Value) -> 
     redirection.inbound_port = inbound.ok_or("the proxy has no port")?;
     redirection.outbound_port = port(&proxy["TransparentProxy"], "OutboundListenerPort")?.unwrap_or(OUTBOUND_PORT);
     let mut open = Vec::new();
-    for key in ["envoy_prometheus_bind_addr", "envoy_stats_bind_addr"].into_iter().filter(|key| settings.has(key)) {
+    for key in ["envoy_prometheus_bind_addr", "envoy_stats_bind_addr", "envoy_ready_bind_addr"]
+        .into_iter()
+        .filter(|key| settings.has(key))
+    {
         let port = settings.text(key).rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
         open.push(port.ok_or_else(|| format!("failed parsing host and port from {key}: {}", settings[key]))?);
     }

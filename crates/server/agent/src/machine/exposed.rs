@@ -45,6 +45,8 @@ pub(super) struct Exposed {
 struct Exposer {
     /// The id of the service whose checks it exposes.
     destination: Option<Id>,
+    /// Where its listeners are reached; empty for loopback.
+    host: String,
     /// The ports of its `Expose.Paths`, which no check may have.
     path_ports: Vec<u16>,
 }
@@ -55,7 +57,13 @@ impl Exposer {
         let proxy = Kept::<ConnectProxy>::from_text(service.proxy.json()).part().ok()?;
         let destination = proxy.expose.checks.then(|| Id::from(&*proxy.destination_service_id));
         let path_ports = Vec::from_iter(proxy.expose.paths.iter().filter_map(|it| it.listener_port.try_into().ok()));
-        (destination.is_some() || !path_ports.is_empty()).then_some(Self { destination, path_ports })
+        let bound = proxy
+            .config
+            .get("bind_address")
+            .and_then(|it| it.as_str())
+            .filter(|it| !["", "0.0.0.0", "::"].contains(it));
+        let host = bound.filter(|_| service.address.is_empty()).unwrap_or(&service.address).to_owned();
+        (destination.is_some() || !path_ports.is_empty()).then_some(Self { destination, host, path_ports })
     }
 }
 
@@ -98,7 +106,7 @@ impl Machine {
         if portless > std::mem::replace(&mut self.exposed.portless, portless) {
             tracing::warn!(
                 checks = portless,
-                "checks bypass their proxies: no port from ports.expose_min_port to ports.expose_max_port is free"
+                "checks bypass their proxies: gRPC is off, or no port from ports.expose_min_port to ports.expose_max_port is free"
             );
         }
         let before = std::mem::replace(&mut self.exposed.checks, checks);
@@ -137,10 +145,12 @@ impl Machine {
     fn assign_ports(&self, checks: &mut BTreeMap<Id, (Id, ExposedCheck)>) {
         let Some(range) = &self.settings.mesh.expose_ports else { return checks.clear() };
         let mut taken = BTreeSet::from_iter(self.exposed.proxies.values().flat_map(|it| &it.path_ports).copied());
-        // New ones choose last.
+        // New ones choose last. The others give way only to their own proxy, since iptables rules may name their ports.
         let mut ports = BTreeMap::new();
         for (id, (_, check)) in &self.exposed.checks {
-            if checks.contains_key(id) && taken.insert(check.listener_port) {
+            let proxy = checks.get(id).and_then(|(proxy, _)| self.exposed.proxies.get(proxy));
+            if proxy.is_some_and(|proxy| !proxy.path_ports.contains(&check.listener_port)) {
+                taken.insert(check.listener_port);
                 ports.insert(id, check.listener_port);
             }
         }
@@ -155,7 +165,7 @@ impl Machine {
     pub(super) fn as_run(&self, definition: Arc<CheckDefinition>) -> Arc<CheckDefinition> {
         let Some((proxy, exposed)) = self.exposed.checks.get(&*definition.id) else { return definition };
         let port = exposed.listener_port;
-        let address = match self.services.get(proxy).map_or("", |entry| &entry.service.address) {
+        let address = match self.exposed.proxies.get(proxy).map_or("", |proxy| &proxy.host) {
             "" => format!("127.0.0.1:{port}"),
             host if host.contains(':') && !host.starts_with('[') => format!("[{host}]:{port}"),
             host => format!("{host}:{port}"),

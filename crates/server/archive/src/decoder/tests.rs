@@ -3,7 +3,7 @@
 use std::io::Write as _;
 
 use quorate_base::hex;
-use quorate_state::{AclEntry, ConfigEntry, MANAGEMENT_POLICY, Policy, Stamp};
+use quorate_state::{AclEntry, ConfigEntry, MANAGEMENT_POLICY, Policy};
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
@@ -71,7 +71,7 @@ fn config_entries_are_unwrapped() {
         let meta = json!({ "Hash": "text", "BuiltAt": "noon" });
         let body = json!({ "Name": "global", "Meta": meta }).to_string();
         let mut bytes = Vec::new();
-        let entry = ConfigEntry { kind: kind.into(), name: "global".into(), body, stamp: Stamp::default() };
+        let entry = ConfigEntry { kind: kind.into(), name: "global".into(), body, ..ConfigEntry::default() };
         crate::config::write(&mut bytes, &entry);
         let shown = &decode_entry(&bytes).unwrap()["Data"]["Entry"];
         assert_eq!((&shown["Kind"], &shown["Meta"]), (&json!(kind), &meta));

@@ -11,6 +11,7 @@ mod part;
 mod read;
 mod session;
 mod stamp;
+mod virtual_ip;
 mod write;
 
 pub use self::autopilot::{autopilot_fields, read_autopilot};

@@ -10,6 +10,7 @@ use super::catalog::{read_check, read_node, read_service};
 use super::coordinate::read_coordinate;
 use super::key::read_key;
 use super::session::read_session;
+use super::virtual_ip;
 use crate::acl::Unfit;
 use crate::config::{self, OldIntentions};
 use crate::json::given;
@@ -66,6 +67,8 @@ impl EntryReader {
             Kind::QUERY => records.extend(prepared::read(entry).map(|query| Record::Query(Arc::new(query)))),
             Kind::CONFIG_ENTRY => records.push(config::read(&mut self.config, entry.bytes())?),
             Kind::OLD_INTENTION => self.old_intentions.add(entry)?,
+            Kind::VIRTUAL_IP => records.extend(virtual_ip::read(entry)),
+            Kind::FREE_VIRTUAL_IP => records.extend(virtual_ip::read_counter(entry)),
             Kind::CA_ROOT => self.ca.add_root(entry, bytes)?,
             Kind::CA_KEY => self.ca.add_key(entry),
             Kind::CA_CONFIG => {
@@ -98,11 +101,11 @@ impl EntryReader {
 /// Without those, it would replace an entry of the same name.
 fn foreign(entry: &Value<'_>) -> Option<&'static str> {
     entry.fields().find_map(|(name, value)| match name {
-        b"PeerName" if !value.bytes().is_empty() => Some(OF_PEERS),
+        b"PeerName" | b"Peer" if !value.bytes().is_empty() => Some(OF_PEERS),
         b"Namespace" | b"Partition" if !matches!(value.bytes(), b"" | b"default") => {
             Some("entries in namespaces or partitions of Consul Enterprise")
         }
-        b"Service" | b"Check" => foreign(value),
+        b"Service" | b"ServiceName" | b"Check" => foreign(value),
         _ => None,
     })
 }

@@ -8,6 +8,7 @@ use super::catalog::{check_fields, node_fields, service_fields};
 use super::coordinate::coordinate_fields;
 use super::key::write_key_fields;
 use super::session::session_fields;
+use super::virtual_ip;
 use crate::json::put;
 use crate::kind::Kind;
 use crate::{acl, config, documents, prepared, service_ca};
@@ -54,6 +55,8 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
         Record::Document(key, content) => documents::write(out, key, content, state.documents_changed()),
         Record::ServiceCa(ca) => service_ca::write(out, ca, state.index()),
         Record::Config(entry) => config::write(out, entry),
+        Record::VirtualIp(entry) => virtual_ip::write(out, entry),
+        Record::LastVirtualIp(offset) => virtual_ip::write_counter(out, *offset),
         Record::Header(_) if state.config_bytes() > 0 => config::write_intention_format(out),
         Record::Header(_)
         | Record::DocumentsChanged(_)

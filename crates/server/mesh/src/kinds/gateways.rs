@@ -1,4 +1,4 @@
-//! The fields of gateways, their routes and their certificates. No gateway runs, so none has a status.
+//! The fields of gateways, their routes and their certificates. No API gateway runs, so none has a status.
 
 use super::access::JWT;
 use super::defaults::{LIMITS, PASSIVE_CHECK};

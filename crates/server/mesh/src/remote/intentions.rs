@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_base::msgpack::Value as Packed;
-use quorate_state::{ConfigEntry, Stamp};
+use quorate_state::ConfigEntry;
 use serde_json::{Value, json};
 
 use crate::archived::{field, packed, unpack};
@@ -88,6 +88,6 @@ fn entry_of(intentions: &[Value]) -> ConfigEntry {
         kind: Kind::Intentions.word().into(),
         name: first.text("DestinationName").into(),
         body: json!({"Sources": sources, "JWT": first["JWT"]}).to_string(),
-        stamp: Stamp::default(),
+        ..ConfigEntry::default()
     }
 }

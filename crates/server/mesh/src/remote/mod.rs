@@ -30,7 +30,7 @@ pub fn pack(entry: &Entry, modified: Index) -> Vec<u8> {
     let kind = entry.kind().word().into();
     let name = entry.name().into();
     let stamp = Stamp { created: 0, modified };
-    pack_entry(&ConfigEntry { kind, name, body: entry.to_json(), stamp })
+    pack_entry(&crate::stored_entry(kind, name, entry.to_json(), stamp))
 }
 
 /// The answer to [`ConfigQuery::Chain`].

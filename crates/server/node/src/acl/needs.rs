@@ -102,6 +102,7 @@ impl Acl {
             | Query::Health(_)
             | Query::MeshInstances { .. }
             | Query::MeshHealth(_)
+            | Query::IngressHealth(_)
             | Query::Summary(SummaryQuery::Nodes(_) | SummaryQuery::Node(_) | SummaryQuery::Services(_))
             | Query::NodeEntries(_)
             | Query::Session(_)
@@ -165,6 +166,7 @@ pub(super) fn is_void(operation: &Operation, state: &State) -> bool {
         | Operation::SetCa(_)
         | Operation::SetServiceCa(_)
         | Operation::AdvanceIndex
+        | Operation::SetManualIps(..)
         | Operation::Migrate(..)
         | Operation::Config(_)
         | Operation::Acl(_)
@@ -235,6 +237,7 @@ impl Needs<'_> {
             Operation::QueryCreate(query) => self.query(query),
             Operation::QueryUpdate(query) => self.query(query).and_then(|()| self.stored_query(query.id)),
             Operation::QueryDelete(id) => self.stored_query(*id),
+            Operation::SetManualIps(..) => self.permissions.require(Resource::Mesh, Write, ""),
             Operation::Restore(_) => self.permissions.require(Resource::Acl, Write, ""),
             // No rule grants these.
             Operation::Txn(_)

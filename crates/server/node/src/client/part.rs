@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use quorate_mesh::Tree as _;
 use quorate_protocol::feed::{Cursor, Patch};
-use quorate_protocol::{Answer, Indexed, Refusal};
-use quorate_state::{FORMAT_NEWEST, Header, Index, Record, State};
+use quorate_protocol::{Answer, Indexed, Instance, Refusal};
+use quorate_state::{ConfigEntry, FORMAT_NEWEST, Header, Index, Links, Record, Stamp, State, VirtualIp};
 
 use super::Subject;
 
@@ -65,7 +66,7 @@ impl Part {
 }
 
 fn entries(state: &State) -> usize {
-    state.node_count() + state.instance_count() + state.check_count()
+    state.node_count() + state.instance_count() + state.check_count() + state.virtual_ips().count()
 }
 
 /// The entries in an answer, nodes first.
@@ -75,13 +76,17 @@ fn records(subject: &Subject, answer: &Answer) -> Vec<Record> {
             .iter()
             .flat_map(|instance| {
                 let place = [Record::Node(instance.node.clone()), Record::Service(instance.service.clone())];
-                place.into_iter().chain(instance.checks.iter().cloned().map(Record::Check))
+                place
+                    .into_iter()
+                    .chain(instance.checks.iter().cloned().map(Record::Check))
+                    .chain(link(subject, instance))
             })
             .collect(),
         Answer::Instances(instances) => instances
             .iter()
             .flat_map(|(node, service)| [Record::Node(node.clone()), Record::Service(service.clone())])
             .collect(),
+        Answer::Json(json) => Vec::from_iter(virtual_ip(json)),
         Answer::Nodes(nodes) => nodes.iter().cloned().map(Record::Node).collect(),
         // Servers also match nodes by id prefix. Such a node has a different name.
         Answer::NodeServices(Some(found)) if *subject == Subject::node(&found.node.name) => {
@@ -89,4 +94,19 @@ fn records(subject: &Subject, answer: &Answer) -> Vec<Record> {
         }
         _ => Vec::new(),
     }
+}
+
+/// The config entry that makes an instance a gateway of the subject, if it is one.
+fn link(subject: &Subject, Instance { service: gateway, .. }: &Instance) -> Option<Record> {
+    let Subject::Instances(reach, service) = subject else { return None };
+    let kind = reach.gateway_kind().filter(|kind| *kind == gateway.kind)?.to_owned();
+    let links = Links { services: vec![(**service).to_owned()], ..Links::default() };
+    Some(Record::Config(Arc::new(ConfigEntry { kind, name: gateway.name.clone(), links, ..ConfigEntry::default() })))
+}
+
+fn virtual_ip(json: &str) -> Option<Record> {
+    let found = &quorate_json::value(json).ok()?[0];
+    let address = found["VirtualIPs"][0].as_str()?.parse().ok()?;
+    let service = found.text("Name").to_owned();
+    Some(Record::VirtualIp(Arc::new(VirtualIp { service, address, manual: Vec::new(), stamp: Stamp::default() })))
 }

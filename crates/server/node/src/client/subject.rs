@@ -3,16 +3,16 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use quorate_protocol::{FilterText, HealthQuery, Query};
-use quorate_state::{Topic, fold};
+use quorate_protocol::{ConfigQuery, FilterText, HealthQuery, Query};
+use quorate_state::{Reach, Topic, fold};
 
 /// What a DNS name or address can refer to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Subject {
-    /// The instances of a service, with their nodes and checks.
-    Service(Arc<str>),
-    /// The proxies and native instances of a service, with their nodes and checks.
-    Mesh(Arc<str>),
+    /// The instances through which a service is reached, with their nodes and checks.
+    Instances(Reach, Arc<str>),
+    /// The virtual IP of a service.
+    VirtualIp(Arc<str>),
     /// A node, without its services and checks.
     Node(Arc<str>),
     /// The nodes and the instances at an address. These are not followed: any node could get that address.
@@ -20,14 +20,19 @@ pub enum Subject {
 }
 
 impl Subject {
-    /// The service with this name, regardless of case.
-    pub fn service(name: &str) -> Self {
-        Self::Service(fold(name).into())
+    /// The instances through which the service with this name is reached, regardless of case.
+    pub fn instances(reach: Reach, name: &str) -> Self {
+        Self::Instances(reach, fold(name).into())
     }
 
-    /// The proxies and the native instances of the service with this name, regardless of case.
-    pub fn mesh(name: &str) -> Self {
-        Self::Mesh(fold(name).into())
+    /// The service with this name, regardless of case.
+    pub fn service(name: &str) -> Self {
+        Self::instances(Reach::Direct, name)
+    }
+
+    /// The virtual IP of the service with this name, regardless of case.
+    pub fn virtual_ip(name: &str) -> Self {
+        Self::VirtualIp(fold(name).into())
     }
 
     /// The node with this name, regardless of case.
@@ -37,10 +42,11 @@ impl Subject {
 
     /// The queries whose answers fully describe the subject.
     pub(crate) fn queries(&self) -> Vec<Query> {
-        let health = |service: &str| Box::new(HealthQuery { service: service.into(), ..HealthQuery::default() });
         match self {
-            Self::Service(service) => vec![Query::Health(health(service))],
-            Self::Mesh(service) => vec![Query::MeshHealth(health(service))],
+            Self::Instances(reach, service) => {
+                vec![Query::health(*reach, HealthQuery { service: (**service).into(), ..HealthQuery::default() })]
+            }
+            Self::VirtualIp(service) => vec![ConfigQuery::VirtualIps((**service).into()).into()],
             Self::Node(node) => vec![Query::NodeServices { node: (**node).into(), filter: FilterText::default() }],
             Self::Address(address) => vec![Query::NodesAt(*address), Query::InstancesAt(*address)],
         }
@@ -53,8 +59,8 @@ impl Subject {
     /// The topic that a change to the subject touches.
     pub(super) fn topic(&self) -> Topic {
         match self {
-            Self::Service(name) => Topic::health(name),
-            Self::Mesh(name) => Topic::mesh_health(name),
+            Self::Instances(reach, name) => Topic::health_of(*reach, name),
+            Self::VirtualIp(_) => Topic::VirtualIps,
             Self::Node(name) => Topic::node(name),
             Self::Address(_) => Topic::Nodes,
         }

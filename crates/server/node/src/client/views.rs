@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 use arc_swap::ArcSwap;
 use quorate_base::panics::OrAbort as _;
 use quorate_protocol::{Permissions, Query};
-use quorate_state::{Changes, Index};
+use quorate_state::{Changes, Index, Reach};
 use tokio::sync::Notify;
 
 use super::{Part, Subject};
@@ -36,7 +36,7 @@ impl ViewKey {
     pub(crate) fn of(permissions: &Permissions, query: &Query) -> Option<Self> {
         let subject = match query {
             Query::Health(it) => Subject::service(&it.service),
-            Query::MeshHealth(it) => Subject::mesh(&it.service),
+            Query::MeshHealth(it) => Subject::instances(Reach::Mesh, &it.service),
             _ => return None,
         };
         Some(Self { permissions: permissions.clone(), subject })

@@ -26,6 +26,10 @@ pub(crate) struct Local {
     pub(crate) format_newest: Format,
     /// See [`Config::format_automatic_max`](crate::Config::format_automatic_max).
     pub(crate) format_automatic_max: Format,
+    /// See [`Config::format_of_new_cluster`](crate::Config::format_of_new_cluster).
+    pub(crate) format_of_new_cluster: Format,
+    /// See [`Config::domain`](crate::Config::domain).
+    pub(crate) domain: String,
     /// Whether service identities are on.
     pub(crate) connect: bool,
     /// Whether a connection without an intention is allowed.

@@ -59,6 +59,8 @@ pub struct Config {
     pub format_newest: Format,
     /// The last format that becomes active by itself: [`FORMAT_AUTOMATIC_MAX`], or an older one to try out finalizing.
     pub format_automatic_max: Format,
+    /// The format that a new cluster starts with: [`FORMAT_NEWEST`], or an older one to try out finalizing.
+    pub format_of_new_cluster: Format,
     /// How long a deleted key is remembered for clients that watch its prefix, in milliseconds; 15 min in Consul. If it
     /// is too short, clients that are away for longer get one unnecessary answer; if too long, mass deletes hold on to
     /// memory.
@@ -91,6 +93,8 @@ pub struct Config {
     pub connect: bool,
     /// The configuration with which the leader creates the services' CA.
     pub service_ca: ServiceCaConfig,
+    /// The DNS domain. Servers are `server.DATACENTER.DOMAIN`, so no gateway gets a certificate for such a name.
+    pub domain: String,
     /// Over how long this agent spreads the renewals of leaves after a rotation, to spare the leader.
     pub rotation_spread: Duration,
     /// Whether a connection without an intention is allowed. `None` follows the default policy of the ACLs.
@@ -136,6 +140,7 @@ impl Config {
             autopilot: Autopilot::default(),
             format_newest: FORMAT_NEWEST,
             format_automatic_max: FORMAT_AUTOMATIC_MAX,
+            format_of_new_cluster: FORMAT_NEWEST,
             tombstone_ttl_ms: 900_000,
             watches_max: 1_024,
             account: Account::new(64 << 20, &metrics),
@@ -148,6 +153,7 @@ impl Config {
             request_rate: None,
             acl: None,
             connect: false,
+            domain: "consul".to_owned(),
             service_ca: quorate_ca::initial_config(None, serde_json::Map::new()),
             rotation_spread: ROTATION_SPREAD,
             default_intention_policy: None,

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use quorate_consensus::BoxFuture;
 use quorate_protocol::{Caller, Consistency, Freshness, Permissions, ReadError, Refusal, calls};
-use quorate_state::{Index, State};
+use quorate_state::{Index, Reach, State};
 use tokio::time::Instant;
 
 use super::Reads;
@@ -77,9 +77,14 @@ impl View {
         self.about(|| Subject::service(name))
     }
 
-    /// Like [`edition_of_service`](Self::edition_of_service), for its proxies and native instances.
-    pub fn edition_of_mesh(&self, name: &str) -> Option<(&State, u64)> {
-        self.about(|| Subject::mesh(name))
+    /// Like [`edition_of_service`](Self::edition_of_service), for the instances through which it is reached.
+    pub fn edition_of(&self, reach: Reach, name: &str) -> Option<(&State, u64)> {
+        self.about(|| Subject::instances(reach, name))
+    }
+
+    /// A state that has the virtual IP of a service, if there is one. `None` if the subject must be added first.
+    pub fn about_virtual_ip(&self, name: &str) -> Option<&State> {
+        self.about(|| Subject::virtual_ip(name)).map(|(state, _)| state)
     }
 
     /// A state that has a node, if it exists. `None` if the subject must be added first.

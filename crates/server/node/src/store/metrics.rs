@@ -142,6 +142,7 @@ impl Metrics {
             | Operation::SetCa(_)
             | Operation::SetServiceCa(_)
             | Operation::AdvanceIndex
+            | Operation::SetManualIps(..)
             | Operation::Migrate(..)
             | Operation::Config(_)
             | Operation::Federation(_)

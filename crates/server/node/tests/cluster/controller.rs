@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_node::{Asker, Controller};
 use quorate_protocol::message::{decode_reply, encode_request};
-use quorate_protocol::{Body, BoxFuture, Caller, Consistency, FORMAT_AUTOMATIC_MAX, Proposal, Refusal, Reply, Request};
+use quorate_protocol::{Body, BoxFuture, Caller, Consistency, Proposal, Refusal, Reply, Request};
 use quorate_state::{DocumentChange, FORMAT_NEWEST, Operation, Response};
 
 use crate::cluster::world::*;
@@ -37,8 +37,7 @@ async fn start() -> World {
     let world = World::start().await;
     for server in SERVERS {
         let view = async || world.node(server).reads().view(&Caller::itself(), Consistency::Default).await;
-        until("the format is active", async || view().await.is_ok_and(|view| view.format() == FORMAT_AUTOMATIC_MAX))
-            .await;
+        until("the format is active", async || view().await.is_ok_and(|view| view.format() == FORMAT_NEWEST)).await;
     }
     world
 }

@@ -64,12 +64,16 @@ async fn a_server_of_an_older_release_is_reported_until_it_is_upgraded() {
     }
     world.restart(2, |_, _| {}).await;
     prepare(&world).await;
-    until_found(&world, CLIENT, &[]).await;
+    until_found(&world, CLIENT, &[Code::UpgradeNotFinalized]).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_upgrade_is_reported_until_it_is_finalized() {
-    let world = World::start_with(|config, _| config.format_automatic_max = FORMAT_OF_MESH - 1).await;
+    let world = World::start_with(|config, _| {
+        config.format_of_new_cluster = FORMAT_OF_MESH - 1;
+        config.format_automatic_max = FORMAT_OF_MESH - 1;
+    })
+    .await;
     prepare(&world).await;
     for node in [1, CLIENT] {
         until_found(&world, node, &[Code::UpgradeNotFinalized]).await;

@@ -15,7 +15,10 @@ const PREVIOUS: Format = FORMAT_OF_MESH - 1;
 const CLIENT: u8 = 4;
 
 fn release(config: &mut Config, format_newest: Format) {
-    (config.connect, config.format_automatic_max, config.format_newest) = (true, PREVIOUS, format_newest);
+    config.connect = true;
+    config.format_of_new_cluster = PREVIOUS;
+    config.format_automatic_max = PREVIOUS;
+    config.format_newest = format_newest;
 }
 
 async fn upgrade(world: &World, node: u8) -> Option<Upgrade> {
@@ -51,6 +54,11 @@ async fn finalize(world: &World) -> Response {
 
 fn new_feature() -> Body {
     ConfigRequest::Put { entry: r#"{"Kind": "service-defaults", "Name": "web"}"#.to_owned(), cas: None }.into()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_cluster_has_nothing_to_finalize() {
+    until_all_report(&World::start().await, FORMAT_NEWEST, UpgradeStage::Complete).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_node::{Subject, View};
 use quorate_protocol::{Answer, Ask, Caller, Consistency, FilterText, HealthQuery, NodeMeta, Query, Tags};
-use quorate_state::{Deregistration, Node, Operation, Registration, Service};
+use quorate_state::{Deregistration, Node, Operation, Reach, Registration, Service};
 
 use crate::cluster::world::*;
 
@@ -71,8 +71,13 @@ async fn a_service_is_followed_once_it_was_asked_for() {
 async fn the_proxies_of_a_service_are_followed_apart_from_its_instances() {
     let world = World::start().await;
     world.propose(5, register("one", "web")).await;
-    world.node(4).reads().complete(view(&world, 4), Consistency::STALE, vec![Subject::mesh("Web")]).await.unwrap();
-    let proxies = || Some(view(&world, 4).edition_of_mesh("web")?.0.mesh_instances("web").count());
+    world
+        .node(4)
+        .reads()
+        .complete(view(&world, 4), Consistency::STALE, vec![Subject::instances(Reach::Mesh, "Web")])
+        .await
+        .unwrap();
+    let proxies = || Some(view(&world, 4).edition_of(Reach::Mesh, "web")?.0.mesh_instances("web").count());
     assert_eq!(proxies(), Some(0));
     for (destination, count) in [("web", 1), ("db", 0)] {
         let Operation::Register(mut registration) = register("one", "sidecar") else { panic!("a registration") };

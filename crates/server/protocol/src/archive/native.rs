@@ -135,6 +135,7 @@ fn kind_of(record: &Record) -> Kind {
         Record::Autopilot(_) => Kind::AUTOPILOT,
         Record::Query(_) => Kind::QUERY,
         Record::Config(_) => Kind::CONFIG_ENTRY,
+        Record::VirtualIp(_) | Record::LastVirtualIp(_) => Kind::VIRTUAL_IP,
         Record::ServiceCa(_) => Kind::CA_CONFIG,
         Record::Acl(AclEntry::Token(_)) => Kind::TOKEN,
         Record::Acl(AclEntry::Policy(_)) => Kind::POLICY,

@@ -31,6 +31,7 @@ wire_enum!(Operation {
     19 = SetServiceCa(ca) since 9,
     20 = Migrate(epoch, step) since 11,
     21 = AdvanceIndex since 12,
+    22 = SetManualIps(service, addresses) since 15,
     40 = SetCa(ca) since 5,
 });
 wire_enum!(AclOperation { 1 = Create(entry), 2 = Update(entry), 3 = Delete(id), 4 = Bootstrap(token, reset), 5 = Expire });
@@ -207,6 +208,7 @@ wire_enum!(Topic {
     30 = ConfigEntry(id) since 9,
     31 = ServiceCa since 9,
     32 = ServiceRoots since 9,
+    33 = VirtualIps since 15,
 });
 wire_struct!(Header { index, offset, reaped, restored, clock_ms, format since 2 else FORMAT_FIRST });
 wire_struct!(SessionReference(_));
@@ -234,6 +236,8 @@ wire_enum!(Record {
     20 = Config(entry) since 9,
     21 = ServiceCa(ca) since 9,
     22 = Migration(migration) since 11,
+    23 = VirtualIp(entry) since 15,
+    24 = LastVirtualIp(offset) since 15,
     40 = Ca(ca) since 5,
 });
 

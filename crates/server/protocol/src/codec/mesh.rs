@@ -1,10 +1,10 @@
-//! The layout of what format 9 stores: config entries, and the CA of services.
+//! The layout of config entries and the CA of services, since format 9, and of virtual IPs, since format 15.
 
-use quorate_state::{ConfigChange, ConfigEdit, ConfigEntry, ServiceCa, ServiceCaConfig, ServiceRoot};
+use quorate_state::{ConfigChange, ConfigEdit, ConfigEntry, ServiceCa, ServiceCaConfig, ServiceRoot, VirtualIp};
 
 use super::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
 
-wire_struct!(ConfigEntry { kind, name, body, stamp });
+wire_struct!(VirtualIp { service, address, manual, stamp });
 wire_enum!(ConfigEdit { 1 = Put(entry), 2 = Delete { kind, name } });
 wire_struct!(ConfigChange { since, edits });
 wire_struct!(ServiceCa { cluster_id, config, roots, key, intermediate, modify_index, roots_index });
@@ -26,3 +26,15 @@ wire_struct!(ServiceRoot {
     create_index,
     modify_index,
 });
+
+impl Wire for ConfigEntry {
+    fn put(&self, out: &mut Writer<'_>) {
+        let Self { kind, name, body, links: _, stamp } = self;
+        [kind, name, body].iter().for_each(|text| text.put(out));
+        stamp.put(out);
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(quorate_mesh::stored_entry(Wire::take(from)?, Wire::take(from)?, Wire::take(from)?, Wire::take(from)?))
+    }
+}

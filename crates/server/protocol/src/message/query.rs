@@ -37,6 +37,7 @@ wire_enum!(Query {
     27 = ServiceRoots since 9,
     28 = Config(query) since 9,
     29 = Changes(subscription) since 13,
+    30 = IngressHealth(query) since 15,
     50 = Summary(query) since 5,
 });
 wire_enum!(AclQuery {

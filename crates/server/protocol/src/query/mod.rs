@@ -26,7 +26,7 @@ use std::sync::Arc;
 
 use quorate_mesh::ConfigQuery;
 use quorate_state::{
-    AclEntry, Autopilot, Check, CheckStatus, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Service,
+    AclEntry, Autopilot, Check, CheckStatus, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Reach, Service,
     Session, SessionId, State, Topic,
 };
 use uuid::Uuid;
@@ -152,7 +152,7 @@ pub enum Query {
     Prepared(Uuid),
     /// Tokens, policies, roles, auth methods or binding rules. Answered by [`Answer::Acl`].
     Acl(AclQuery),
-    /// Like [`Query::Instances`], for the proxies and the native instances of a service.
+    /// Like [`Query::Instances`], for the proxies, the native instances and the terminating gateways of a service.
     MeshInstances {
         /// The service.
         service: Box<str>,
@@ -165,6 +165,8 @@ pub enum Query {
     },
     /// Like [`Query::Health`], for the same instances.
     MeshHealth(Box<HealthQuery>),
+    /// Like [`Query::Health`], for the ingress gateways of a service.
+    IngressHealth(Box<HealthQuery>),
     /// The roots of the services' CA. Answered by [`Answer::ServiceRoots`].
     ServiceRoots,
     /// Config entries, intentions, or something that follows from them. Answered by [`Answer::Json`].
@@ -316,6 +318,15 @@ impl Query {
         Self::Health(Box::new(HealthQuery { is_imported: true, filter, ..HealthQuery::default() }))
     }
 
+    /// The query for the health of the instances through which a service is reached.
+    pub fn health(reach: Reach, query: HealthQuery) -> Self {
+        match reach {
+            Reach::Direct => Self::Health(query.into()),
+            Reach::Mesh => Self::MeshHealth(query.into()),
+            Reach::Ingress => Self::IngressHealth(query.into()),
+        }
+    }
+
     /// The topics that the answer depends on. Which ones these are may itself depend on the state.
     pub fn topics(&self, state: &State) -> Vec<Topic> {
         match self {
@@ -341,8 +352,15 @@ impl Query {
             // A check keeps its service's name when the instance is renamed, so it may be on any node.
             Self::ServiceChecks { service, .. } => vec![Topic::health(service), Topic::Nodes],
             Self::Health(query) => vec![Topic::health(&query.service)],
-            Self::MeshInstances { service, .. } => vec![Topic::mesh_service(service)],
-            Self::MeshHealth(query) => vec![Topic::mesh_health(&query.service)],
+            Self::MeshInstances { service, .. } => {
+                [vec![Topic::mesh_service(service)], state.gateway_topics(Reach::Mesh, service, Topic::service)]
+                    .concat()
+            }
+            Self::MeshHealth(query) => {
+                let of_gateways = state.gateway_topics(Reach::Mesh, &query.service, Topic::health);
+                [vec![Topic::mesh_health(&query.service)], of_gateways].concat()
+            }
+            Self::IngressHealth(query) => state.gateway_topics(Reach::Ingress, &query.service, Topic::health),
             Self::Config(query) => query
                 .topics(state)
                 .into_iter()
@@ -401,6 +419,7 @@ impl Query {
             | Self::Health(_)
             | Self::MeshInstances { .. }
             | Self::MeshHealth(_)
+            | Self::IngressHealth(_)
             | Self::ServiceRoots
             | Self::Config(_)
             | Self::AllPrepared => true,

@@ -22,7 +22,7 @@ pub enum SummaryQuery {
     Overview,
     /// How many nodes, services and instances there are. Answered by [`Summary::Usage`].
     Usage,
-    /// What the mesh links to a service or gateway. Answered by [`Summary::Nothing`], but only to those who may read
+    /// What the mesh links to a service. Answered by [`Summary::Nothing`], but only to those who may read
     /// that service.
     Links(Box<str>),
     /// The mesh gateways of each datacenter. Answered by [`Summary::Nothing`], but only to operators.

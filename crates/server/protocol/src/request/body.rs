@@ -275,6 +275,7 @@ impl Proposal {
             | Operation::Migrate(..)
             | Operation::SetCa(_) => CheckedBy::OnlyServers,
             Operation::Key(_)
+            | Operation::SetManualIps(..)
             | Operation::SessionCreate(_)
             | Operation::SessionDestroy(_)
             | Operation::Register(_)

@@ -55,6 +55,24 @@ requests! {
             call: sign_intermediate -> String = ServiceCaReply::Signed { chain, .. } in ServiceCa => chain,
             rules: Rules::new(Idempotent, Unlimited, Data, Leader, Need::OPERATOR_WRITE),
         }
+        /// Like `SignLeaf`, for an ingress gateway whose clients check DNS names.
+        SignGatewayLeaf {
+            /// The gateway.
+            service: String,
+            /// The names.
+            hosts: Vec<String>,
+            /// Its public key.
+            public_key: Box<[u8]>,
+            /// The other half.
+            private_key: LocalKey,
+        } => {
+            tag: 5 since 15,
+            call: sign_gateway_leaf -> Option<Signed> = Reply::ServiceCa(reply) => Signed::of(*reply)?,
+            rules: {
+                let need = Need::Permission(Resource::Service, Access::Write, service);
+                Rules::new(Idempotent, Unlimited, Data, Leader, need)
+            },
+        }
     }
 }
 

@@ -35,5 +35,6 @@ impl State {
         effects.touch(Topic::Config);
         effects.touch(Topic::config_kind(kind));
         effects.touch(Topic::config_entry(kind, name));
+        self.assign_virtual_ips_for(kind, name, effects);
     }
 }

@@ -2,12 +2,13 @@
 //! back.
 
 use crate::apply::Outcome;
-use crate::{FORMAT_NEWEST, FORMAT_OF_MESH, Format, State, Topic};
+use crate::effects::Effects;
+use crate::{FORMAT_NEWEST, FORMAT_OF_MESH, FORMAT_OF_VIRTUAL_IPS, Format, State, Topic};
 
 impl State {
     /// Raises the active format; an older one changes nothing. A server that doesn't know the format never gets here,
     /// because the command is written in it and can't be decoded.
-    pub(super) fn activate_format(&mut self, format: Format) -> Outcome {
+    pub(super) fn activate_format(&mut self, format: Format, effects: &mut Effects) -> Outcome {
         if format > FORMAT_NEWEST {
             return Err(format!(
                 "format {format} can't be activated: this Quorate knows formats up to {FORMAT_NEWEST}"
@@ -17,7 +18,11 @@ impl State {
         if self.header.format < FORMAT_OF_MESH && format >= FORMAT_OF_MESH && catalog_changed > 1 {
             self.mark(&Topic::BeforeMesh, catalog_changed);
         }
-        self.header.format = self.header.format.max(format);
+        let before = self.header.format;
+        self.header.format = before.max(format);
+        if before < FORMAT_OF_VIRTUAL_IPS {
+            self.assign_all_virtual_ips(effects);
+        }
         Ok(())
     }
 }

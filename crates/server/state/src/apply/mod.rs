@@ -22,6 +22,7 @@ mod services;
 mod sessions;
 mod txn;
 mod txn_catalog;
+mod virtual_ips;
 
 use crate::effects::Effects;
 use crate::marks::Existence;
@@ -71,11 +72,12 @@ impl State {
             Operation::Deregister(deregistration) => done(self.deregister(&deregistration, effects)),
             Operation::Reap(up_to) => {
                 self.reap(up_to);
+                self.release_virtual_ips(effects);
                 Response::Done
             }
             Operation::Restore(step) => done(self.restore(step, effects)),
             Operation::Migrate(epoch, step) => done(self.migrate(epoch, *step, effects)),
-            Operation::ActivateFormat(format) => done(self.activate_format(format)),
+            Operation::ActivateFormat(format) => done(self.activate_format(format, effects)),
             Operation::UpdateCoordinates(updates) => done(self.update_coordinates(updates, effects)),
             Operation::SetAutopilot(autopilot, at) => self.set_autopilot(autopilot, at, effects),
             Operation::QueryCreate(query) => done(self.create_query(*query, effects)),
@@ -87,6 +89,7 @@ impl State {
                 effects.unwatched();
                 Response::Done
             }
+            Operation::SetManualIps(service, addresses) => self.set_manual_ips(&service, addresses, effects),
             Operation::SetCa(ca) => self.set_ca(*ca),
             Operation::Acl(operation) => self.apply_acl(operation, effects),
             Operation::Documents(change) => self.change_documents(*change, effects),
@@ -151,6 +154,7 @@ impl State {
             | Topic::BeforeMesh
             | Topic::Config
             | Topic::ConfigKind(_)
+            | Topic::VirtualIps
             | Topic::Replicas => true,
         }
     }

@@ -114,6 +114,8 @@ impl State {
         }
         restored.migration = self.migration.take();
         restored.federate_restored();
+        // The archive may be from before virtual IPs. The restore's index covers what this touches.
+        restored.assign_all_virtual_ips(&mut Effects::new(index));
         *self = restored;
         effects.everything();
         Ok(())

@@ -30,6 +30,9 @@ impl State {
             self.service_ca = Some(Arc::new(ServiceCa { modify_index: index, ..new }));
             effects.touch(Topic::ServiceCa);
         }
+        if old.is_none() {
+            self.assign_all_virtual_ips(effects);
+        }
         true
     }
 }

@@ -42,10 +42,17 @@ impl State {
             return Err("Missing node registration".to_owned());
         }
         service.weights = usable(service.weights);
+        self.tag_with_virtual_ips(&mut service, effects);
+        self.write_service(service, effects);
+        Ok(())
+    }
+
+    /// Writes a service that was checked, unless that would change nothing.
+    pub(super) fn write_service(&mut self, mut service: Service, effects: &mut Effects) {
         service.stamp = Stamp { created: effects.index, modified: effects.index };
         if let Some(old) = self.service_on(&service.node, &service.id) {
             if same(&service, old) {
-                return Ok(());
+                return;
             }
             service.stamp.created = old.stamp.created;
             self.touch_service(old, effects);
@@ -55,7 +62,6 @@ impl State {
             effects.touch(Topic::Services);
         }
         self.touch_service(&service, effects);
-        Ok(())
     }
 
     /// Removes a service if it exists, with its checks.

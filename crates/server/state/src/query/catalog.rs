@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::tables::{Lookup, Names, fold};
-use crate::{Check, CheckStatus, Node, Reach, Service, State};
+use crate::{Check, CheckStatus, Node, OnNode, Reach, Service, State, instance_order};
 
 /// How long a text must be to be tried as a prefix of a node's id.
 const NODE_ID_PREFIX_BYTES_MIN: usize = 2;
@@ -92,21 +92,31 @@ impl State {
     }
 
     /// The instances of a service, by node and id.
-    pub fn instances(&self, service_name: &str) -> impl Iterator<Item = (&Arc<Node>, &Arc<Service>)> + use<'_> {
-        self.instances_of(Reach::Direct, service_name)
+    pub fn instances(&self, service_name: &str) -> impl Iterator<Item = OnNode<'_>> + use<'_> {
+        self.indexed_instances(Reach::Direct, service_name)
     }
 
     /// The proxies and the native instances of a service, by node and id.
-    pub fn mesh_instances(&self, service_name: &str) -> impl Iterator<Item = (&Arc<Node>, &Arc<Service>)> + use<'_> {
-        self.instances_of(Reach::Mesh, service_name)
+    pub fn mesh_instances(&self, service_name: &str) -> impl Iterator<Item = OnNode<'_>> + use<'_> {
+        self.indexed_instances(Reach::Mesh, service_name)
     }
 
-    /// One of those two lists.
-    pub fn instances_of(
-        &self,
-        reach: Reach,
-        name: &str,
-    ) -> impl Iterator<Item = (&Arc<Node>, &Arc<Service>)> + use<'_> {
+    /// The instances through which a service is reached, with its gateways; by node and id.
+    pub fn instances_of(&self, reach: Reach, name: &str) -> impl Iterator<Item = OnNode<'_>> + use<'_> {
+        fn order<'a>((node, service): &OnNode<'a>) -> impl Ord + use<'a> {
+            instance_order(&node.name, &service.id)
+        }
+        let mut own = self.indexed_instances(reach, name).fuse();
+        let mut merged = self.gateway_instances(reach, name);
+        if !merged.is_empty() {
+            merged.extend(own.by_ref());
+            merged.sort_by_key(order);
+            merged.dedup_by_key(|instance| order(instance));
+        }
+        merged.into_iter().chain(own)
+    }
+
+    fn indexed_instances(&self, reach: Reach, name: &str) -> impl Iterator<Item = OnNode<'_>> + use<'_> {
         self.catalog.instance_keys(reach, name).filter_map(|key| {
             let node = key.name(1);
             let id = key.name(2);

@@ -25,7 +25,7 @@ impl State {
     }
 
     /// The instances of a service that have changed after an index, by node and id. `None` if that is no longer known,
-    /// or there were more than `changes_max` changes.
+    /// if its gateways have changed, or if there were more than `changes_max` changes.
     pub fn instances_changed_after(
         &self,
         reach: Reach,
@@ -33,6 +33,9 @@ impl State {
         index: Index,
         changes_max: usize,
     ) -> Option<Vec<ChangedInstance<'_>>> {
+        if self.gateways_changed(reach, name).min(self.index()) > index.max(1) {
+            return None;
+        }
         let topic = Topic::health_of(reach, name);
         if self.last_change(&topic).min(self.index()) <= index {
             return Some(Vec::new());
@@ -53,6 +56,7 @@ impl State {
         let belongs = match reach {
             Reach::Direct => fold(&service.name) == fold(name),
             Reach::Mesh => **self.catalog.mesh_name(service)? == *fold(name),
+            Reach::Ingress => false,
         };
         belongs.then_some((self.node(node)?, service))
     }

@@ -2,8 +2,9 @@
 
 use crate::tables::fold;
 use crate::{
-    AclOperation, Change, Check, Deregistration, EXPIRED_TOKENS_MAX, FederationOperation, Key, KeyOperation, KeyVerb,
-    Node, Operation, RestoreStep, SessionId, State, TxnOperation,
+    AclOperation, Change, Check, ConfigEdit, Deregistration, EXPIRED_TOKENS_MAX, FederationOperation, INGRESS_GATEWAY,
+    Key, KeyOperation, KeyVerb, Node, Operation, RestoreStep, Service, SessionId, State, TERMINATING_GATEWAY,
+    TxnOperation,
 };
 
 /// How many entries the commands of a batch may change in total before it counts as long. Each takes 2 µs to 5 µs, so a
@@ -38,15 +39,24 @@ impl State {
             }
             Operation::Federation(operation) => match &**operation {
                 FederationOperation::Copy { step: 1.., end, .. } => end.is_some(),
-                FederationOperation::Copy { changes, .. } => {
-                    changes.iter().any(|change| matches!(change, Change::AclGone(_)) || takes(CATALOG_ENTRIES, left))
-                }
+                FederationOperation::Copy { changes, .. } => changes.iter().any(|change| match change {
+                    Change::AclGone(_) => true,
+                    Change::Config(edit) if is_tagging(edit) => true,
+                    _ => takes(CATALOG_ENTRIES, left),
+                }),
                 FederationOperation::Revoke(tokens) => takes(CATALOG_ENTRIES * tokens.len(), left),
                 FederationOperation::Adopt { .. }
                 | FederationOperation::OwnAcls(_)
                 | FederationOperation::NoteEmptyPrimary(_) => takes(1, left),
             },
-            Operation::Config(change) => takes(CATALOG_ENTRIES * change.edits.len(), left),
+            Operation::Config(change) => {
+                change.edits.iter().any(|edit| is_tagging(edit) || takes(CATALOG_ENTRIES, left))
+            }
+            Operation::SetManualIps(_, addresses) => takes(CATALOG_ENTRIES * addresses.len(), left),
+            Operation::SetServiceCa(_) if self.service_ca.is_some() => takes(1, left),
+            Operation::ActivateFormat(_) | Operation::SetServiceCa(_) => {
+                exceeds(self.services(), left) || exceeds(self.config.iter(), left)
+            }
             Operation::SessionCreate(session) => {
                 takes(SESSION_ENTRIES + session.all_checks().count(), left)
                     || self.checks_following(session).next().is_some()
@@ -56,7 +66,7 @@ impl State {
                 let name = &registration.node.name;
                 let writes_node = !registration.skip_node_update && !self.has_same_node(&registration.node);
                 let parts = 1 + usize::from(registration.service.is_some()) + registration.checks.len();
-                let tags = registration.service.as_ref().map_or(0, |service| service.tags.len());
+                let tags = registration.service.as_ref().map_or(0, |service| self.tags_of(service));
                 takes(CATALOG_ENTRIES.saturating_mul(parts).saturating_add(tags), left)
                     || self.rename_exceeds(&registration.node, left)
                     || (writes_node && self.spread_exceeds(name, left))
@@ -76,6 +86,7 @@ impl State {
                 exceeds(self.keys.tombstones_up_to(*up_to), left)
                     || exceeds(self.marks.dead().take_while(|(index, _)| index <= up_to), left)
                     || exceeds(self.keys.delays(), left)
+                    || exceeds(self.virtual_ips.iter(), left)
             }
             Operation::Restore(RestoreStep::Commit { .. }) | Operation::Migrate(..) => true,
             Operation::Restore(RestoreStep::Add { records, .. }) => takes(records.len(), left),
@@ -92,12 +103,9 @@ impl State {
             }
             Operation::Acl(AclOperation::Expire) => takes(SESSION_ENTRIES * EXPIRED_TOKENS_MAX, left),
             Operation::Acl(AclOperation::Bootstrap(..)) => takes(CATALOG_ENTRIES, left),
-            Operation::Restore(_)
-            | Operation::ActivateFormat(_)
-            | Operation::SetAutopilot(..)
-            | Operation::SetServiceCa(_)
-            | Operation::AdvanceIndex
-            | Operation::SetCa(_) => takes(1, left),
+            Operation::Restore(_) | Operation::SetAutopilot(..) | Operation::AdvanceIndex | Operation::SetCa(_) => {
+                takes(1, left)
+            }
         }
     }
 
@@ -108,13 +116,19 @@ impl State {
                 takes(CATALOG_ENTRIES, left) || self.node_exceeds(&node.name, left) || self.rename_exceeds(node, left)
             }
             TxnOperation::Service(_, service) => {
-                takes(CATALOG_ENTRIES + service.tags.len(), left)
+                takes(CATALOG_ENTRIES + self.tags_of(service), left)
                     || exceeds(self.checks_of_instance(&service.node, &service.id), left)
             }
             TxnOperation::Check(_, check) => {
                 takes(CATALOG_ENTRIES, left) || self.new_check_exceeds(&check.node, check, left)
             }
         })
+    }
+
+    /// How many tags and virtual IPs an instance has.
+    fn tags_of(&self, service: &Service) -> usize {
+        let entry = (service.kind == TERMINATING_GATEWAY).then(|| self.config.get(&service.kind, &service.name));
+        service.tags.len() + entry.flatten().map_or(0, |entry| entry.links.services.len())
     }
 
     fn key_operation_exceeds(&self, operation: &KeyOperation, left: &mut usize) -> bool {
@@ -168,6 +182,11 @@ impl State {
             || exceeds(self.keys.held_by(id), left)
             || self.queries.owned_by(id).any(|_| takes(CATALOG_ENTRIES, left))
     }
+}
+
+/// Whether an edit may index many links, or rewrite the instances of a gateway.
+fn is_tagging(edit: &ConfigEdit) -> bool {
+    [TERMINATING_GATEWAY, INGRESS_GATEWAY].contains(&edit.target().0)
 }
 
 /// Subtracts `entries` from what is left, and returns whether that was too little.

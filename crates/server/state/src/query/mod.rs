@@ -7,6 +7,7 @@ mod cluster;
 mod config;
 mod cost;
 mod federation;
+mod gateways;
 mod keys;
 mod prepared;
 mod sessions;

@@ -61,13 +61,14 @@ impl Catalog {
         self.mesh_names.get(&Lookup([&fold(&service.node), &fold(&service.id)]))
     }
 
-    /// The folded service name, node and id of each instance of a service.
+    /// The folded service name, node and id of each instance of a service, without its gateways.
     pub(crate) fn instance_keys(&self, reach: Reach, name: &str) -> impl Iterator<Item = &Names<3>> + use<'_> {
         let instances = match reach {
-            Reach::Direct => &self.instances,
-            Reach::Mesh => &self.mesh_instances,
+            Reach::Direct => Some(self.instances.under(name)),
+            Reach::Mesh => Some(self.mesh_instances.under(name)),
+            Reach::Ingress => None,
         };
-        instances.under(name).map(|(key, ())| key)
+        instances.into_iter().flatten().map(|(key, ())| key)
     }
 
     /// Adds a node, replacing any with the same name.

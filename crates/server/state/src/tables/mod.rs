@@ -18,6 +18,7 @@ mod session_checks;
 mod sessions;
 mod spans;
 mod table;
+mod virtual_ips;
 
 pub(crate) use acl::Acl;
 pub(crate) use addresses::Addresses;
@@ -32,3 +33,4 @@ pub(crate) use names::{Lookup, Name, Names};
 pub(crate) use prepared::Queries;
 pub(crate) use sessions::Sessions;
 pub(crate) use table::{Set, Table};
+pub(crate) use virtual_ips::VirtualIps;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{AiRole, CheckMethod, Connect, Locality, NamedPort, Part, Proxy, Stamp};
+use super::{AiRole, CheckMethod, Connect, Locality, NamedPort, Part, Proxy, Stamp, is_virtual_ip_tag};
 
 /// The service through which clients find the servers.
 pub const SERVER_SERVICE: &str = "consul";
@@ -74,7 +74,7 @@ pub struct Service {
 }
 
 impl Service {
-    /// Whether the catalog has an agent's service as it is. Tags that may be overridden don't count.
+    /// Whether the catalog has an agent's service as it is. Tags that may be overridden don't count, nor do virtual IPs.
     pub fn is_registered_as(&self, registered: &Self) -> bool {
         // All fields are named, so that a new one can't be forgotten.
         let Self {
@@ -101,7 +101,7 @@ impl Service {
             && self.name == *name
             && (self.enable_tag_override || self.tags == *tags)
             && self.address == *address
-            && self.tagged_addresses == *tagged_addresses
+            && given(&self.tagged_addresses).eq(given(tagged_addresses))
             && self.meta == *meta
             && self.port == *port
             && self.socket_path == *socket_path
@@ -138,13 +138,20 @@ impl Service {
     }
 }
 
+/// The tagged addresses that a registration gives.
+fn given(addresses: &BTreeMap<String, ServiceAddress>) -> impl Iterator<Item = (&String, &ServiceAddress)> {
+    addresses.iter().filter(|(tag, _)| !is_virtual_ip_tag(tag))
+}
+
 /// How a client wants to reach a service, which decides what counts as its instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Reach {
     /// Directly: the instances with its name.
     Direct,
-    /// Through the mesh: its sidecar proxies, and those of its instances that are native.
+    /// Through the mesh: its sidecar proxies, its native instances, and its terminating gateways.
     Mesh,
+    /// From outside the mesh: its ingress gateways.
+    Ingress,
 }
 
 /// An address with its port.

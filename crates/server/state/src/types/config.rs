@@ -1,5 +1,5 @@
 //! Config entries. The state stores their text, and neither reads nor checks it: a newer release may validate
-//! differently, but must still apply a log as its peers did.
+//! differently, but must still apply a log as its peers did. The little that it acts on is in [`Links`].
 
 use std::sync::Arc;
 
@@ -7,6 +7,13 @@ use super::{Index, Stamp};
 
 /// How long the bodies of all config entries may be together. A secondary's first copy must fit into one message.
 pub const CONFIG_BYTES_MAX: usize = 32 << 20;
+
+/// The kind of a gateway into the mesh, as a config entry and as a service.
+pub const INGRESS_GATEWAY: &str = "ingress-gateway";
+/// The kind of a gateway out of the mesh, as a config entry and as a service.
+pub const TERMINATING_GATEWAY: &str = "terminating-gateway";
+/// Among a gateway's services, this stands for all.
+pub const ALL_SERVICES: &str = "*";
 
 /// A config entry.
 #[derive(Clone, Default, PartialEq, Eq, Hash, derive_more::Debug)]
@@ -18,8 +25,19 @@ pub struct ConfigEntry {
     /// The whole entry as JSON, without its indices. That of an `inline-certificate` has a private key.
     #[debug(skip)]
     pub body: String,
+    /// What `quorate_mesh::stored_entry` has read from the body. It is not stored.
+    pub links: Links,
     /// When it was created and last changed.
     pub stamp: Stamp,
+}
+
+/// What a config entry says about gateways.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Links {
+    /// The services behind an ingress or a terminating gateway.
+    pub services: Vec<String>,
+    /// Whether it is a `service-defaults` that describes a destination outside the catalog.
+    pub is_destination: bool,
 }
 
 /// A change to one config entry.

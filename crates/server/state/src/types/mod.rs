@@ -13,6 +13,7 @@ mod prepared;
 mod secret;
 mod service_ca;
 mod session;
+mod virtual_ip;
 
 pub use acl::*;
 pub use ca::*;
@@ -27,6 +28,7 @@ pub use prepared::*;
 pub use secret::*;
 pub use service_ca::*;
 pub use session::*;
+pub use virtual_ip::*;
 
 /// A position in the history of the state. 0 is before everything; answers have at least 1.
 pub type Index = u64;

@@ -5,9 +5,10 @@ use proptest::sample::select;
 use quorate_base::Coordinate;
 use quorate_state::{
     Autopilot, CatalogVerb, Check, CheckStatus, Command, ConfigChange, ConfigEdit, ConfigEntry, Connect,
-    Deregistration, FORMAT_OF_MESH, Header, Key, KeyEntry, KeyOperation, KeyValue, KeyVerb, Node, NodeCoordinate,
-    Operation, PreparedQuery, Proxy, Record, Registration, RestoreStep, Service, ServiceCa, ServiceCheckReference,
-    ServiceRoot, Session, SessionBehavior, SessionId, SessionReference, Stamp, Topic, TxnOperation,
+    Deregistration, FORMAT_OF_MESH, FORMAT_OF_VIRTUAL_IPS, Header, INGRESS_GATEWAY, Key, KeyEntry, KeyOperation,
+    KeyValue, KeyVerb, Links, Node, NodeCoordinate, Operation, PreparedQuery, Proxy, Record, Registration, RestoreStep,
+    Service, ServiceCa, ServiceCheckReference, ServiceRoot, Session, SessionBehavior, SessionId, SessionReference,
+    Stamp, TERMINATING_GATEWAY, Topic, TxnOperation,
 };
 use uuid::Uuid;
 
@@ -16,7 +17,7 @@ pub(crate) const KEYS: [&str; 7] =
     ["a", "a/b", "a/bc", "b", "c/d", "a/key/that/is/longer/than/what/a/table/keeps/in/place", ""];
 pub(crate) const NODES: [&str; 5] = ["n1", "N1", "n2", "n3", ""];
 pub(crate) const SERVICES: [&str; 4] = ["web", "Web", "db", "api"];
-pub(crate) const CONFIG_KINDS: [&str; 2] = ["kind", "kind-2"];
+pub(crate) const CONFIG_KINDS: [&str; 4] = ["service-defaults", "service-router", INGRESS_GATEWAY, TERMINATING_GATEWAY];
 pub(crate) const SESSIONS: u128 = 5;
 /// Two of these occur in two spellings each. One is a name, and one is nothing at all.
 pub(crate) const ADDRESSES: [&str; 7] =
@@ -105,12 +106,24 @@ pub(crate) fn on_acls() -> impl Strategy<Value = Vec<Command>> {
 /// Commands on the catalog, config entries and the CA of services.
 pub(crate) fn on_mesh() -> impl Strategy<Value = Vec<Command>> {
     let offset = || select(&[0, 0, 0, 1_u64][..]);
-    let edit = (name(&CONFIG_KINDS), name(&SERVICES), name(&["", "1", "22"])).prop_map(|(kind, name, body)| match body
-        .is_empty()
-    {
-        true => ConfigEdit::Delete { kind, name },
-        false => ConfigEdit::Put(ConfigEntry { kind, name, body, stamp: Stamp::default() }.into()),
+    let linked = prop::collection::vec(name(&["web", "DB", "other", "*"]), 0..3);
+    let edit = (name(&CONFIG_KINDS), name(&SERVICES), linked).prop_map(|(kind, name, services)| {
+        if services.is_empty() {
+            return ConfigEdit::Delete { kind, name };
+        }
+        let body = services.join(",");
+        let links = match &*kind {
+            INGRESS_GATEWAY | TERMINATING_GATEWAY => Links { services, is_destination: false },
+            _ => Links { services: Vec::new(), is_destination: services.len() > 1 },
+        };
+        ConfigEdit::Put(ConfigEntry { kind, name, body, links, stamp: Stamp::default() }.into())
     });
+    let gateway =
+        (registration(), name(&[INGRESS_GATEWAY, TERMINATING_GATEWAY])).prop_map(|(mut registration, kind)| {
+            registration.service = registration.service.map(|it| Service { kind, connect: Default::default(), ..it });
+            registration
+        });
+    let manual = prop::collection::vec((1..4_u8).prop_map(|last| [10, 0, 0, last].into()), 0..3);
     let ca = (offset(), name(&["a", "b"]), name(&["a", "b"])).prop_map(|(modify_index, id, provider)| {
         let mut ca = ServiceCa {
             modify_index,
@@ -124,8 +137,10 @@ pub(crate) fn on_mesh() -> impl Strategy<Value = Vec<Command>> {
         12 => registration().prop_map(|registration| Operation::Register(Box::new(registration))),
         2 => deregistration().prop_map(Operation::Deregister),
         1 => index().prop_map(Operation::Reap),
-        2 => Just(Operation::ActivateFormat(FORMAT_OF_MESH)),
-        4 => (offset(), edit).prop_map(|(since, edit)| Operation::Config(ConfigChange { since, edits: vec![edit] }.into())),
+        6 => gateway.prop_map(|registration| Operation::Register(Box::new(registration))),
+        2 => (name(&SERVICES), manual).prop_map(|(service, addresses)| Operation::SetManualIps(service, addresses)),
+        3 => select(&[FORMAT_OF_MESH, FORMAT_OF_VIRTUAL_IPS][..]).prop_map(Operation::ActivateFormat),
+        8 => (offset(), edit).prop_map(|(since, edit)| Operation::Config(ConfigChange { since, edits: vec![edit] }.into())),
         2 => ca.prop_map(|ca| Operation::SetServiceCa(ca.into())),
     ];
     prop::collection::vec(at_times(operation), 1..crate::properties::COMMANDS_MAX)

@@ -40,6 +40,7 @@ pub(crate) fn check(commands: Vec<Command>) -> Law {
         let log_index = position as u64 * 2 + 2;
         reading_transactions_need_no_log(&state, &command.operation)?;
         let mut changes = Changes::default();
+        let earlier = state.clone();
         let response = state.apply(log_index, command.clone(), &mut changes);
         let after = answers(&state, &topics);
         let what = format!("{command:?} answered {response:?}");
@@ -51,6 +52,8 @@ pub(crate) fn check(commands: Vec<Command>) -> Law {
         crate::properties::acl::no_orphans(&state, &what)?;
         addresses_lead_to_their_entries(&state, &what)?;
         the_mesh_finds_proxies_and_native_instances(&state, &what)?;
+        crate::properties::gateways::changes_wake_their_queries(&earlier, &state, &changes, &what)?;
+        crate::properties::gateways::virtual_ips_are_unique_and_stable(&earlier, &state, &what)?;
         if !restored {
             sessions_end_with_their_checks(&state, &what)?;
         }

@@ -6,6 +6,7 @@
 mod acl;
 mod commands;
 mod feed;
+mod gateways;
 mod laws;
 mod model;
 mod queries;

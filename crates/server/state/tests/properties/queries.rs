@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use quorate_state::{CheckStatus, Key, Reach, State, Topic};
+use quorate_state::{CheckStatus, Key, OnNode, State, Topic};
 
 use crate::properties::commands::{CONFIG_KINDS, KEYS, NODES, SERVICES, SESSIONS, session};
 
@@ -24,7 +24,7 @@ pub(crate) fn all() -> Vec<Topic> {
         topics.extend(CONFIG_KINDS.map(|kind| Topic::config_entry(kind, service)));
     }
     topics.extend((1..=SESSIONS).map(|number| Topic::Session(session(number))));
-    topics.extend([Topic::Config, Topic::ServiceCa, Topic::ServiceRoots]);
+    topics.extend([Topic::Config, Topic::ServiceCa, Topic::ServiceRoots, Topic::VirtualIps]);
     topics.extend(CONFIG_KINDS.map(Topic::config_kind));
     topics.sort();
     topics.dedup();
@@ -44,15 +44,16 @@ pub(crate) fn answer(state: &State, topic: &Topic) -> String {
         Topic::Services => text(state.service_tags()),
         Topic::Instances => text(state.services()),
         Topic::Service(name) => text(state.instances(name)),
-        Topic::Health(name) => health(state, Reach::Direct, name) + &text(state.checks_of_service(name)),
+        Topic::Health(name) => health(state, state.instances(name)) + &text(state.checks_of_service(name)),
         Topic::MeshService(name) => text(state.mesh_instances(name)),
-        Topic::MeshHealth(name) => health(state, Reach::Mesh, name),
+        Topic::MeshHealth(name) => health(state, state.mesh_instances(name)),
         Topic::BeforeMesh => unreachable!("nothing waits for it"),
         Topic::Config => text(state.config_entries()),
         Topic::ConfigKind(kind) => text(state.config_entries_of(kind)),
         Topic::ConfigEntry(id) => text(state.config_entry(&id.0, &id.1)),
         Topic::ServiceCa => text(state.service_ca().map(|ca| (&ca.config, &ca.roots))),
         Topic::ServiceRoots => text(state.service_ca().map(|ca| &ca.roots)),
+        Topic::VirtualIps => text(state.virtual_ips()),
         Topic::Checks => text(state.checks()),
         Topic::ChecksIn(status) => text(state.checks_in(*status)),
         Topic::Sessions => text(state.sessions()),
@@ -70,8 +71,8 @@ pub(crate) fn answer(state: &State, topic: &Topic) -> String {
     }
 }
 
-fn health(state: &State, reach: Reach, name: &str) -> String {
-    text(state.instances_of(reach, name).map(|(node, service)| {
+pub(crate) fn health<'a>(state: &State, instances: impl Iterator<Item = OnNode<'a>>) -> String {
+    text(instances.map(|(node, service)| {
         let checks = state.checks_of_node(&node.name).chain(state.checks_of_instance(&node.name, &service.id));
         (node, service, checks.collect::<Vec<_>>())
     }))

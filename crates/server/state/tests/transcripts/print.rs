@@ -141,6 +141,8 @@ pub(crate) fn record(record: &Record) -> String {
         Record::Acl(entry) => format!("{entry:?}\n"),
         Record::AclBootstrap(index) => format!("bootstrapped @{index}\n"),
         Record::Config(entry) => format!("{entry:?}\n"),
+        Record::VirtualIp(entry) => format!("{entry:?}\n"),
+        Record::LastVirtualIp(offset) => format!("last virtual IP {offset}\n"),
         Record::Migration(migration) => format!("{migration:?}\n"),
         Record::ServiceCa(ca) => format!("{ca:?}\n"),
         Record::Ca(ca) => format!("authority revision {}\n", ca.revision),
@@ -183,6 +185,7 @@ pub(crate) fn topic(topic: &Topic) -> String {
         | Topic::ConfigKind(_)
         | Topic::ConfigEntry(_)
         | Topic::ServiceCa
+        | Topic::VirtualIps
         | Topic::ServiceRoots => format!("{topic:?}"),
     }
 }

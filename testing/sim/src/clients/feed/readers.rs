@@ -6,6 +6,7 @@ use std::time::Duration;
 use quorate_node::{Handle, Subject};
 use quorate_protocol::feed::{Cursor, Patch, Subscription};
 use quorate_protocol::{Answer, Ask, Body, Caller, Consistency, Evaluator, Indexed, Permissions, Query, Reply, Wait};
+use quorate_state::Reach;
 use tokio::time::sleep;
 
 use super::{MESH, Options, Reader, SERVICE, SITE, lists};
@@ -121,9 +122,9 @@ impl Client {
 /// What a client agent's views have of each list. A query wouldn't do: it goes to a server if the view is behind.
 async fn views(node: Handle, caller: Caller) -> Option<[(usize, Indexed); 2]> {
     let view = node.reads().view(&caller, Consistency::STALE).await.ok()?;
-    let subjects = vec![Subject::service("web"), Subject::mesh("web")];
+    let subjects = vec![Subject::service("web"), Subject::instances(Reach::Mesh, "web")];
     let view = node.reads().complete(view, Consistency::STALE, subjects).await.ok()?;
-    let states = [(SERVICE, view.edition_of_service("web")?.0), (MESH, view.edition_of_mesh("web")?.0)];
+    let states = [(SERVICE, view.edition_of_service("web")?.0), (MESH, view.edition_of(Reach::Mesh, "web")?.0)];
     let all = Permissions::all(Caller::anonymous());
     Some(states.map(|(list, state)| {
         let evaluator = Evaluator::new(lists().remove(list)).expect("it has no filter");

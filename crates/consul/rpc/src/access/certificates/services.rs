@@ -48,21 +48,29 @@ pub(crate) async fn service_ca(call: &Call, request: &ServiceCaRequest) -> Resul
             return Ok(Reply::Done);
         }
         // Consul wants a request that is signed with the private key, which never leaves a client agent.
-        ServiceCaRequest::SignLeaf { private_key, .. } if private_key.0.exposed.is_empty() => {
+        ServiceCaRequest::SignLeaf { private_key, .. } | ServiceCaRequest::SignGatewayLeaf { private_key, .. }
+            if private_key.0.exposed.is_empty() =>
+        {
             let reason = "a client agent can't get a certificate from another datacenter that runs Consul; omit dc, or ask a server";
             return Err(Refusal::Other(reason.to_owned()).into());
         }
-        ServiceCaRequest::SignLeaf { service, private_key, .. } => {
-            let (meta, roots) = roots(call, Consistency::Default, None).await?;
-            let request = SigningRequest::of_service(&roots.cluster_id, call.datacenter(), service);
-            match sign(call, &request, private_key).await {
-                Err(error) if error.says("Rate limit reached") => ServiceCaReply::RateLimited,
-                chain => ServiceCaReply::Signed { chain: chain?, roots_index: meta.index },
-            }
+        ServiceCaRequest::SignLeaf { service, private_key, .. } => sign_leaf(call, service, &[], private_key).await?,
+        ServiceCaRequest::SignGatewayLeaf { service, hosts, private_key, .. } => {
+            sign_leaf(call, service, hosts, private_key).await?
         }
         ServiceCaRequest::SignIntermediate { private_key, .. } => sign_intermediate(call, private_key).await?,
     };
     Ok(Reply::ServiceCa(Box::new(reply)))
+}
+
+async fn sign_leaf(call: &Call, service: &str, hosts: &[String], key: &LocalKey) -> Result<ServiceCaReply, Error> {
+    let (meta, roots) = roots(call, Consistency::Default, None).await?;
+    let mut request = SigningRequest::of_service(&roots.cluster_id, call.datacenter(), service);
+    hosts.iter().for_each(|host| request.add_dns_name(host));
+    match sign(call, &request, key).await {
+        Err(error) if error.says("Rate limit reached") => Ok(ServiceCaReply::RateLimited),
+        chain => Ok(ServiceCaReply::Signed { chain: chain?, roots_index: meta.index }),
+    }
 }
 
 async fn sign_intermediate(call: &Call, key: &LocalKey) -> Result<ServiceCaReply, Error> {

@@ -1,6 +1,7 @@
 //! Config entries, intentions, and what follows from them. `quorate_mesh::remote` knows their fields.
 
 mod entries;
+mod gateways;
 mod intentions;
 mod write;
 
@@ -35,6 +36,9 @@ pub(crate) async fn ask_config(call: &Call, query: &ConfigQuery, ask: &Ask) -> R
         ConfigQuery::Check { source, destination } => intentions::check(call, source, destination, ask).await,
         ConfigQuery::Rules(destination) => intentions::rules(call, destination, ask).await,
         ConfigQuery::Chain { service, options } => chain(call, service, options, ask).await,
+        ConfigQuery::GatewayServices(gateway) => gateways::services(call, gateway, ask).await,
+        ConfigQuery::Upstreams(service) => gateways::upstreams(call, service, ask).await,
+        ConfigQuery::VirtualIps(service) => gateways::virtual_ip(call, service, ask).await,
     }?;
     Ok(Reply::Answered(meta.answered(Answer::Json(json.into()))))
 }

@@ -26,11 +26,6 @@ pub(super) async fn node(context: &Context, arguments: &Value<'_>) -> Outcome {
     results::ask(context, query).await
 }
 
-/// The services behind a gateway. There are none.
-pub(super) async fn of_gateway(context: &Context, arguments: &Value<'_>) -> Outcome {
-    results::ask(context, Query::Summary(SummaryQuery::Links(field(arguments, "ServiceName").text().into()))).await
-}
-
 /// The instances of all services, or of all of one kind.
 pub(super) async fn instances(context: &Context, arguments: &Value<'_>) -> Outcome {
     let filter = filter(arguments);

@@ -19,7 +19,6 @@ use crate::serve::method::{Method, methods};
 
 pub(super) const METHODS: &[Method] = methods! {
     "Catalog.Deregister" ["Node", "ServiceID", "CheckID"] => registration::deregister,
-    "Catalog.GatewayServices" ["ServiceName"] => dumps::of_gateway,
     "Catalog.ListDatacenters" [] => catalog::datacenters,
     "Catalog.ListNodes" ["NodeMetaFilters"] => catalog::nodes,
     "Catalog.ListServices" ["NodeMetaFilters"] => catalog::services,
@@ -47,11 +46,11 @@ pub(super) const METHODS: &[Method] = methods! {
     ] => health::instances,
     "Internal.CatalogOverview" [] => dumps::overview,
     "Internal.EventFire" ["Name", "Payload"] => pool::fire,
-    "Internal.GatewayServiceDump" ["ServiceName"] => dumps::of_gateway,
     "Internal.KeyringOperation" ["Operation", "Key", "RelayFactor", "Forwarded", "LocalOnly"] => pool::keyring,
     "Internal.NodeDump" [] => dumps::nodes,
     "Internal.NodeInfo" ["Node", "PeerName"] => dumps::node,
     "Internal.ServiceDump" ["ServiceKind", "UseServiceKind", "PeerName"] => dumps::instances,
+    "Internal.ServiceGateways" ["ServiceName", "ServiceKind"] => health::gateways,
     "KVS.Apply" ["Op", "DirEnt"] => keys::apply,
     "KVS.Get" ["Key"] => keys::get,
     "KVS.List" ["Key"] => keys::under,

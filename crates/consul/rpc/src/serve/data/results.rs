@@ -36,7 +36,6 @@ fn usual(answer: &Answer, datacenter: &str) -> Result<Fields, Refusal> {
         Answer::Checks(checks) => result.with("HealthChecks", list(checks, |it| entries::check(it))),
         Answer::Health(found) => instances(found, datacenter),
         Answer::Summary(Summary::Nodes(nodes)) => result.with("Dump", list(nodes, node_entries)),
-        Answer::Summary(Summary::Nothing) => result.with("Services", Vec::<Fields>::new()),
         Answer::Sessions(sessions) => result.with("Sessions", list(sessions, |it| session_fields(it))),
         Answer::Coordinates(found) => result.with("Coordinates", list(found, |it| coordinate_fields(it))),
         Answer::Queries(queries) => result.with("Queries", list(queries, |it| query_fields(it))),

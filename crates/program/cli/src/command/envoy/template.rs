@@ -103,7 +103,7 @@ fn perform(words: &[&str], fields: &Value, blocks: &mut Vec<Block>) -> Result<St
             let block = blocks.last_mut().ok_or("{{else}} has no {{if}}")?;
             *block = branch(!block.is_decided, words.get(2..).unwrap_or(&["true"]))?;
         }
-        ["end"] => drop(blocks.pop().ok_or("{{end}} has no {{if}}")?),
+        ["end"] => _ = blocks.pop().ok_or("{{end}} has no {{if}}")?,
         [word @ ("with" | "define" | "block"), ..] | ["else", word, ..] => return Err(unsupported(word)),
         _ if is_active => return Ok(text(&evaluate(words, fields)?)),
         _ => {}

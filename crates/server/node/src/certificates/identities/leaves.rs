@@ -1,4 +1,4 @@
-//! An agent's leaves, by datacenter, token and service. No two tokens share one, so the servers have checked each.
+//! An agent's leaves, by datacenter, token, service and DNS names. No two tokens share one, so the servers have checked each.
 //!
 //! Requests drive the renewals: a leaf that nobody asks for or waits on costs the servers nothing.
 
@@ -25,7 +25,7 @@ const RENEWAL_WAIT: Duration = Duration::from_secs(2);
 /// The longest sleep without a look at the wall clock, which may jump.
 const SLEEP_MAX: Duration = Duration::from_mins(1);
 
-type Name = (Box<str>, SecretDigest, String);
+type Name = (Box<str>, SecretDigest, String, Vec<String>);
 type Shared = Arc<watch::Sender<Slot>>;
 
 /// See the module's description.
@@ -109,7 +109,7 @@ impl Leaves {
     /// Drops the idle slots whose token is gone, or that have no valid leaf. The others may be needed in an outage.
     pub(super) fn sweep(&self) {
         let now_ms = self.now_ms();
-        self.slots.lock().or_abort().retain(|(_, secret, _), (slot, _)| {
+        self.slots.lock().or_abort().retain(|(_, secret, ..), (slot, _)| {
             let is_valid = slot.borrow().valid(now_ms).is_some();
             Arc::strong_count(slot) > 1 || is_valid && !self.node.acl.has_forgotten(secret)
         });
@@ -117,7 +117,12 @@ impl Leaves {
 
     /// Finds or adds a slot. To make room, one without a leaf goes first, and then the least recently used.
     fn slot(&self, applicant: &Applicant) -> Result<Shared, Refusal> {
-        let name = (applicant.datacenter.clone(), applicant.caller.digest(), applicant.service.clone());
+        let name = (
+            applicant.datacenter.clone(),
+            applicant.caller.digest(),
+            applicant.service.clone(),
+            applicant.hosts.clone(),
+        );
         let mut slots = self.slots.lock().or_abort();
         let now_ms = self.now_ms();
         if slots.len() >= LEAVES_MAX && !slots.contains_key(&name) {

@@ -75,6 +75,17 @@ impl Identities {
         service: String,
         request: IdentityRequest,
     ) -> BoxFuture<'_, Result<Arc<Leaf>, Refusal>> {
+        self.leaf_for(Vec::new(), caller, service, request)
+    }
+
+    /// A certificate that also has DNS names, which only an ingress gateway gets.
+    pub fn leaf_for(
+        &self,
+        hosts: Vec<String>,
+        caller: Caller,
+        service: String,
+        request: IdentityRequest,
+    ) -> BoxFuture<'_, Result<Arc<Leaf>, Refusal>> {
         Box::pin(async move {
             quorate_ca::check_service_name(&service).map_err(refused)?;
             let over = self.end_of(request.wait);
@@ -85,7 +96,7 @@ impl Identities {
             if is_local {
                 permissions.require(Resource::Service, Access::Write, &service)?;
             }
-            let applicant = Applicant { datacenter: request.datacenter, caller, service };
+            let applicant = Applicant { datacenter: request.datacenter, caller, service, hosts };
             let Some(wait) = request.wait else { return self.leaves.current(&applicant).await };
             let _permit = self.node.parked.take_permit(request.client)?;
             let lost = acl.permission_lost(&applicant.caller, Resource::Service, Access::Write, &applicant.service);

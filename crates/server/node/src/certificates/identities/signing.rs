@@ -23,6 +23,8 @@ pub(super) struct Applicant {
     pub(super) datacenter: Box<str>,
     pub(super) caller: Caller,
     pub(super) service: String,
+    /// The DNS names of an ingress gateway.
+    pub(super) hosts: Vec<String>,
 }
 
 pub(super) async fn new_leaf(
@@ -43,7 +45,12 @@ pub(super) async fn new_leaf(
 }
 
 async fn sign(node: &Arc<Requester>, applicant: &Applicant, key: &Key) -> Result<Signed, Refusal> {
-    let sign = calls::sign_leaf(applicant.service.clone(), key.public.clone(), LocalKey(key.pem.clone()));
+    let service = applicant.service.clone();
+    let private_key = LocalKey(key.pem.clone());
+    let sign = match &applicant.hosts[..] {
+        [] => calls::sign_leaf(service, key.public.clone(), private_key),
+        hosts => calls::sign_gateway_leaf(service, hosts.to_vec(), key.public.clone(), private_key),
+    };
     let sign = sign.by(applicant.caller.clone()).to(&applicant.datacenter);
     let mut pauses_ms = PAUSES_MS.into_iter();
     loop {

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use quorate_base::metrics::Registry;
 use quorate_ca::{Error, Settings, Signer, active_root, primary, signing_certificate, unknown_settings};
+use quorate_mesh::check_host_names;
 use quorate_protocol::{Refusal, Reply, ServiceCaReply, ServiceCaRequest};
 use quorate_state::{FORMAT_OF_MESH, Operation, Response, ServiceCa, ServiceCaConfig, Topic};
 use tokio::sync::Mutex;
@@ -75,7 +76,12 @@ impl ServiceIssuer {
         Ok(Reply::ServiceCa(Box::new(match request.clone() {
             ServiceCaRequest::Configuration(_) => ServiceCaReply::Configuration(ca.config.clone()),
             ServiceCaRequest::Configure(config) => return self.configure(config, wait).await.map(|()| Reply::Done),
-            ServiceCaRequest::SignLeaf { service, public_key, .. } => self.sign_leaf(ca, service, public_key).await?,
+            ServiceCaRequest::SignLeaf { service, public_key, .. } => {
+                self.sign_leaf(ca, service, Vec::new(), public_key).await?
+            }
+            ServiceCaRequest::SignGatewayLeaf { service, hosts, public_key, .. } => {
+                self.sign_leaf(ca, service, hosts, public_key).await?
+            }
             ServiceCaRequest::SignIntermediate { datacenter, public_key, .. } => {
                 self.sign_intermediate(ca, &datacenter, public_key).await?
             }
@@ -118,15 +124,27 @@ impl ServiceIssuer {
         self.local.remote_primary(&self.store.published()).map(str::to_owned)
     }
 
-    async fn sign_leaf(&self, ca: Arc<ServiceCa>, service: String, key: Box<[u8]>) -> Result<ServiceCaReply, Refusal> {
+    async fn sign_leaf(
+        &self,
+        ca: Arc<ServiceCa>,
+        service: String,
+        hosts: Vec<String>,
+        key: Box<[u8]>,
+    ) -> Result<ServiceCaReply, Refusal> {
         let Some(_permit) = self.throttle.admit(&Settings::of(&ca.config).map_err(refused)?).await else {
             return Ok(ServiceCaReply::RateLimited);
         };
         let local = self.local.clone();
         let name = service.clone();
         let roots_index = ca.roots_index;
-        let sign = move || Signer::of(&ca, local.host.wall.now_ms())?.sign_leaf(local.datacenter(), &name, &key);
-        let chain = self.workers.run(sign).await?.map_err(refused)?;
+        let state = self.store.published();
+        let sign = move || {
+            let hosts =
+                check_host_names(&state, local.datacenter(), &local.domain, &name, &hosts).map_err(Refusal::Other)?;
+            let signer = Signer::of(&ca, local.host.wall.now_ms()).map_err(refused)?;
+            signer.sign_leaf_for(&hosts, local.datacenter(), &name, &key).map_err(refused)
+        };
+        let chain = self.workers.run(sign).await??;
         debug!(service, "issued a certificate to a service");
         Ok(ServiceCaReply::Signed { chain, roots_index })
     }

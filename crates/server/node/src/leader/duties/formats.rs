@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_state::FORMAT_FIRST;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
@@ -15,12 +16,17 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Activates the newest automatic format that all members can read, so that the leader writes nothing that one of them
 /// doesn't know.
+///
+/// A cluster in the first format is new, or comes from the release that reads no other. Either way there is no release to
+/// go back to, so it takes the newest format of all.
 pub(super) async fn run(leader: Leader) {
-    let newest = leader.local.format_newest.min(leader.local.format_automatic_max);
     let wait = leader.server.router.timeouts().leader_wait;
     let mut pause = PAUSE_MIN;
     loop {
         let active = leader.store.published().format();
+        let local = &leader.local;
+        let wanted = if active == FORMAT_FIRST { local.format_of_new_cluster } else { local.format_automatic_max };
+        let newest = local.format_newest.min(wanted);
         if active >= newest {
             return;
         }

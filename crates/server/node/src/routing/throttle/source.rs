@@ -62,6 +62,7 @@ impl Work {
             Body::Ask(ask) if ask.wait.is_some() => match ask.query {
                 Query::Health(_)
                 | Query::MeshHealth(_)
+                | Query::IngressHealth(_)
                 | Query::NodeServices { .. }
                 | Query::NodesAt(_)
                 | Query::InstancesAt(_) => Self::DiscoveryWatch,

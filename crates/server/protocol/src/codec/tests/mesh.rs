@@ -19,6 +19,7 @@ fn entry() -> Arc<ConfigEntry> {
         name: "Web".into(),
         body: "{}".into(),
         stamp: Stamp { created: 7, modified: 300 },
+        ..ConfigEntry::default()
     })
 }
 

@@ -4,6 +4,7 @@ pub(crate) mod added;
 pub(crate) mod federation;
 mod formats;
 mod frozen;
+pub(crate) mod gateways;
 pub(crate) mod mesh;
 mod migration;
 pub(crate) mod token_names;
@@ -83,10 +84,10 @@ fn damaged_bytes_never_panic() {
 
 #[test]
 fn a_newer_format_is_named_and_staged_records_do_not_nest() {
-    let newer = Malformed::Newer { found: 15 };
-    assert_eq!(decode_command(&[15, 0]), Err(newer));
-    assert_eq!(decode_record(&[1], 15), Err(newer));
-    let sentence = "format 15, and this Quorate reads formats up to 14; start the version of Quorate that wrote it, or \
+    let newer = Malformed::Newer { found: 16 };
+    assert_eq!(decode_command(&[16, 0]), Err(newer));
+    assert_eq!(decode_record(&[1], 16), Err(newer));
+    let sentence = "format 16, and this Quorate reads formats up to 15; start the version of Quorate that wrote it, or \
                     a later one";
     assert_eq!(newer.to_string(), sentence);
     assert_eq!(decode_record(&[11; 100_000], FORMAT_NEWEST), Err(Malformed::Tag(11)));

@@ -61,6 +61,7 @@ impl Query {
             Self::MeshInstances { service, .. } => instances_exceed(limit, state, Reach::Mesh, service),
             Self::Health(query) => health_exceeds(limit, state, Reach::Direct, &query.service),
             Self::MeshHealth(query) => health_exceeds(limit, state, Reach::Mesh, &query.service),
+            Self::IngressHealth(query) => health_exceeds(limit, state, Reach::Ingress, &query.service),
             Self::Summary(query) => query.has_more_than(limit, state),
             Self::NodeServices { node, .. } => state
                 .node_by_name_or_id_prefix(node)

@@ -48,7 +48,9 @@ impl Query {
             Self::NodeChecks { filter, .. } | Self::ServiceChecks { filter, .. } | Self::ChecksIn { filter, .. } => {
                 Some((filter, &schema::HEALTH_CHECKS))
             }
-            Self::Health(query) | Self::MeshHealth(query) => Some((&query.filter, &schema::HEALTH_SERVICE)),
+            Self::Health(query) | Self::MeshHealth(query) | Self::IngressHealth(query) => {
+                Some((&query.filter, &schema::HEALTH_SERVICE))
+            }
             Self::Summary(query) => query.filter(),
             Self::Key(_)
             | Self::Keys(_)

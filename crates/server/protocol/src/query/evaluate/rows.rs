@@ -61,13 +61,16 @@ impl Evaluator {
             Query::MeshInstances { service, .. } if !acl_filter.permissions().sees_service(service) => {
                 Answer::Instances(Vec::new())
             }
-            Query::MeshHealth(query) if !acl_filter.permissions().sees_service(&query.service) => {
+            Query::MeshHealth(query) | Query::IngressHealth(query)
+                if !acl_filter.permissions().sees_service(&query.service) =>
+            {
                 Answer::Health(Vec::new())
             }
             Query::MeshInstances { service, tags, meta, .. } => {
                 evaluation.instances(Reach::Mesh, service, tags, meta)?
             }
             Query::MeshHealth(query) => evaluation.health(Reach::Mesh, query)?,
+            Query::IngressHealth(query) => evaluation.health(Reach::Ingress, query)?,
             Query::ServiceRoots => Answer::ServiceRoots(ServiceRoots::of(state)),
             Query::NodeServices { node, .. } => evaluation.node_services(node)?,
             Query::NodeChecks { node, .. } => evaluation.checks(state.checks_on(node_named(state, node)))?,

@@ -104,11 +104,16 @@ fn applicant(node: &str, Requested { public_key, mut dns_names, mut ip_addresses
 }
 
 async fn sign_leaf(context: &Context, service: String, requested: Requested) -> Result<String, Refusal> {
-    // Consul's agents trust this CA for servers too, so a DNS name could make a service pass for one.
-    if !requested.dns_names.is_empty() || !requested.ip_addresses.is_empty() {
-        return Err(Refusal::Other("a service's certificate can't have DNS names or addresses".to_owned()));
+    let Requested { public_key, dns_names, ip_addresses, .. } = requested;
+    if !ip_addresses.is_empty() {
+        return Err(Refusal::Other("a service's certificate can't have addresses".to_owned()));
     }
-    let signed = context.send(calls::sign_leaf(service, requested.public_key, LocalKey::default())).await?;
+    let sign = if dns_names.is_empty() {
+        calls::sign_leaf(service, public_key, LocalKey::default())
+    } else {
+        calls::sign_gateway_leaf(service, dns_names, public_key, LocalKey::default())
+    };
+    let signed = context.send(sign).await?;
     signed.map(|signed| signed.chain).ok_or_else(|| Refusal::Other("Rate limit reached, try again later".to_owned()))
 }
 

@@ -2,6 +2,7 @@
 
 mod derived;
 mod entries;
+mod gateways;
 mod intentions;
 mod requests;
 mod unserved;
@@ -26,11 +27,12 @@ pub(crate) const METHODS: &[Method] = methods! {
     "Intention.Apply" ["Op", "Intention"] => intentions::apply,
     "Internal.GatewayIntentions" ["Match"] => unserved::gateway_intentions,
     "Internal.ServiceTopology" ["ServiceName", "ServiceKind"] => unserved::topology,
-    "Internal.ServiceGateways" ["ServiceName", "ServiceKind"] => unserved::envoy,
-    "Internal.IntentionUpstreams" ["ServiceName"] => unserved::envoy,
-    "Internal.IntentionUpstreamsDestination" ["ServiceName"] => unserved::envoy,
-    "Catalog.VirtualIPForService" ["ServiceName", "PeerName"] => unserved::virtual_ip,
-    "Internal.PeeredUpstreams" [] => unserved::peering,
-    "Internal.ExportedPeeredServices" [] => unserved::peering,
+    "Internal.GatewayServiceDump" ["ServiceName"] => unserved::gateway_instances,
+    "Catalog.GatewayServices" ["ServiceName"] => gateways::services,
+    "Internal.IntentionUpstreams" ["ServiceName"] => gateways::upstreams,
+    "Internal.IntentionUpstreamsDestination" ["ServiceName"] => gateways::destinations,
+    "Catalog.VirtualIPForService" ["ServiceName", "PeerName"] => gateways::virtual_ip,
+    "Internal.PeeredUpstreams" [] => unserved::shared_with_peers,
+    "Internal.ExportedPeeredServices" [] => unserved::shared_with_peers,
     "Internal.ExportedServicesForPeer" ["PeerName"] => unserved::exported_services,
 };

@@ -1,19 +1,33 @@
-//! Gateways, transparent proxies and peering, none of which Quorate has. As on the HTTP routes, what lists their parts
-//! is empty, and the rest is refused.
+//! Peering, and the pages of Consul's web UI about the mesh. As on the HTTP routes, what is known to be empty is answered,
+//! and the rest is refused.
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Answered, FilterText, Query, Refusal, SummaryQuery};
+use quorate_protocol::{Answered, ConfigQuery, FilterText, Query, Refusal, SummaryQuery};
 
 use crate::fields::Fields;
-use crate::serve::context::{Context, Outcome, Output};
+use crate::serve::context::{Context, Outcome};
 
 pub(super) async fn gateway_intentions(context: &Context, arguments: &Value<'_>) -> Outcome {
     let [gateway] = field(field(arguments, "Match"), "Entries").items() else {
         return Err(Refusal::Other("exactly one gateway must be named".to_owned()));
     };
-    let answered = links(context, field(gateway, "Name")).await?;
+    let answered = without_services(context, field(gateway, "Name")).await?;
     context.encode(answered, |_| Ok(Fields::new().with("Intentions", Vec::<Fields>::new()))).await
+}
+
+pub(super) async fn gateway_instances(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let answered = without_services(context, field(arguments, "ServiceName")).await?;
+    context.encode(answered, |_| Ok(Fields::new())).await
+}
+
+/// Refuses if a gateway has services.
+async fn without_services(context: &Context, gateway: &Value<'_>) -> Result<Answered, Refusal> {
+    let answered = context.ask(ConfigQuery::GatewayServices(gateway.text()).into()).await?;
+    if &**answered.content().json()? != "[]" {
+        return Err(Refusal::Other("Quorate does not serve this summary; use /v1/catalog/gateway-services".to_owned()));
+    }
+    Ok(answered)
 }
 
 /// Empty without a mesh. With one that would be wrong.
@@ -33,11 +47,6 @@ async fn links(context: &Context, service: &Value<'_>) -> Result<Answered, Refus
     context.ask(Query::Summary(SummaryQuery::Links(service.text().into()))).await
 }
 
-/// No service has one.
-pub(super) async fn virtual_ip(context: &Context, arguments: &Value<'_>) -> Outcome {
-    links(&context.without_wait(), field(arguments, "ServiceName")).await.map(|_| Output::of(""))
-}
-
 pub(super) async fn exported_services(context: &Context, arguments: &Value<'_>) -> Outcome {
     let answered = context.ask(Query::nothing(FilterText::default())).await?;
     if field(arguments, "PeerName").bytes().is_empty() {
@@ -46,12 +55,7 @@ pub(super) async fn exported_services(context: &Context, arguments: &Value<'_>) 
     context.encode(answered, |_| Ok(Fields::new())).await
 }
 
-pub(super) async fn envoy(_: &Context, _: &Value<'_>) -> Outcome {
-    Err(Refusal::Other("Quorate does not serve gateways or transparent proxies".to_owned()))
-}
-
-pub(super) async fn peering(_: &Context, _: &Value<'_>) -> Outcome {
-    Err(Refusal::Other(
-        "Quorate does not serve cluster peering: peering must be enabled to use this endpoint".to_owned(),
-    ))
+/// Mesh gateways and transparent proxies wait for this, even where peering is off.
+pub(super) async fn shared_with_peers(context: &Context, _: &Value<'_>) -> Outcome {
+    context.encode(context.ask(Query::nothing(FilterText::default())).await?, |_| Ok(Fields::new())).await
 }

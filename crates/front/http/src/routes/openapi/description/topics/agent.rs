@@ -24,7 +24,7 @@ fn inspection() -> Vec<Operation> {
         get("/v1/agent/self", "read_agent", "Describe the agent").answers(agent(), "The agent."),
         get("/v1/agent/envoys", "list_envoys", "List the agent's Envoys")
             .about("Leaves out those of services that you may not read.")
-            .answers(list(envoy()), "The [Envoys](../../operating/envoy.md) that are connected, the oldest first."),
+            .answers(list(envoy()), "The [Envoys](../../operating/envoy.md) that are connected, the oldest first, and then those whose token was revoked."),
         get("/v1/agent/version", "read_version", "Read the version").answers(answer::<AgentVersion>(), "The version."),
         get("/v1/agent/host", "read_host", "Describe the machine").answers(host(), "What Linux reports."),
         get("/v1/agent/metrics", "read_metrics", "Read metrics")

@@ -1,5 +1,6 @@
 //! The catalog.
 
+use quorate_api::gateway::{GatewayService, ManualIps, ManualIpsSet};
 use quorate_api::{CatalogService, Deregistration, Node, NodeServiceList, NodeServices, Registration};
 
 use super::prelude::*;
@@ -52,7 +53,22 @@ fn services() -> Vec<Operation> {
             .answers(map(texts()), "The name of each service, with the tags of all its instances."),
         instances(get("/v1/catalog/service/{service}", "list_instances", "List the instances of a service")),
         instances(get("/v1/catalog/connect/{service}", "list_mesh_instances", "List the mesh instances of a service"))
-            .about("Lists what accepts mutual TLS for the service: its proxies, and its native instances."),
+            .about("Lists what accepts mutual TLS for the service: its proxies, its native instances, and its terminating gateways."),
+        get("/v1/catalog/gateway-services/{gateway}", "list_gateway_services", "List the services of a gateway")
+            .about("Lists what the entry of an ingress or a terminating gateway names, with its wildcard expanded.")
+            .needs("`service:read` on the gateway. Services that the token may not read are left out.")
+            .path("gateway", text(), "The gateway's name.")
+            .discovering()
+            .answers(list(answer::<GatewayService>()), "The services, by name and port."),
+        put("/v1/internal/service-virtual-ip", "assign_virtual_ips", "Give a service more virtual IPs")
+            .about(
+                "[Transparent proxies](../../operating/transparent-proxies.md) take these addresses for the service too.
+                Any other service loses them.",
+            )
+            .needs("`mesh:write`.")
+            .body(request::<ManualIps>())
+            .answers(answer::<ManualIpsSet>(), "Whether the service was found, and who has lost an address.")
+            .fails(400, "An address is invalid."),
     ]
 }
 

@@ -19,7 +19,10 @@ pub(super) fn topic() -> Topic {
             )
             .with(instances),
         get("/v1/health/connect/{service}", "find_mesh_instances", "Find the mesh instances of a service")
-            .about("Finds what accepts mutual TLS for the service: its proxies, and its native instances.")
+            .about("Finds what accepts mutual TLS for the service: its proxies, its native instances, and its terminating gateways.")
+            .with(instances),
+        get("/v1/health/ingress/{service}", "find_ingress_gateways", "Find the ingress gateways of a service")
+            .about("Finds the [gateways](../../operating/gateways.md) that lead to the service from outside the mesh.")
             .with(instances),
         get("/v1/health/checks/{service}", "list_service_checks", "List the checks of a service")
             .about("The checks of the instances' nodes are not included.")

@@ -3,9 +3,9 @@
 use super::prelude::*;
 
 const INTRODUCTION: &str = "
-These routes exist only so that Consul's clients get the answer that they expect. Quorate has no cluster peering,
-gateways or virtual IPs, and no ACL system from before Consul 1.4. The empty lists have an index, and support
-blocking queries.";
+These routes exist only so that Consul's clients get the answer that they expect. Quorate has no cluster peering, no
+federation through mesh gateways, and no ACL system from before Consul 1.4. It doesn't serve the pages of Consul's web UI
+about gateways. The empty lists have an index, and support blocking queries.";
 
 pub(super) fn topic() -> Topic {
     let operations =
@@ -19,16 +19,16 @@ fn with_name(operation: Operation) -> Operation {
 
 fn empty() -> Vec<Operation> {
     let lists = [
-        get("/v1/catalog/gateway-services/{name}", "list_gateway_services", "List the services of a gateway"),
-        get("/v1/health/ingress/{name}", "find_ingress_gateways", "Find the gateways to a service"),
         get("/v1/exported-services", "list_exported_services", "List exported services"),
         get("/v1/imported-services", "list_imported_services", "List imported services"),
-        get("/v1/internal/ui/gateway-intentions/{name}", "list_gateway_intentions", "List the intentions of a gateway"),
+        get("/v1/internal/ui/gateway-intentions/{name}", "list_gateway_intentions", "List the intentions of a gateway")
+            .fails(500, "The gateway has services."),
         get(
             "/v1/internal/ui/gateway-services-nodes/{name}",
             "list_gateway_instances",
             "List the instances behind a gateway",
-        ),
+        )
+        .fails(500, "The gateway has services."),
         get("/v1/internal/ui/exported-services", "list_services_for_peer", "List the services for a peer")
             .required("peer", text(), "Any name.")
             .fails(500, "`peer` is missing."),
@@ -46,7 +46,6 @@ fn refused() -> Vec<Operation> {
             delete("/v1/peering/{name}", "delete_peering", "Delete a peering"),
             post("/v1/peering/token", "create_peering_token", "Create a token for a peering"),
             post("/v1/peering/establish", "establish_peering", "Establish a peering"),
-            put("/v1/internal/service-virtual-ip", "assign_virtual_ips", "Assign virtual IPs"),
         ]
         .map(|operation| operation.fails(500, "Not served.")),
     );

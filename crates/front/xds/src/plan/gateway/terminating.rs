@@ -1,0 +1,163 @@
+//! A terminating gateway. For each service behind it, it does what a sidecar would: it has that service's certificate,
+//! and enforces its intentions.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use quorate_mesh::{ConfigQuery, Tree as _, is_http, merge_defaults};
+use quorate_state::{CheckStatus, Reach, TERMINATING_GATEWAY};
+use serde_json::{Value, json};
+
+use super::{add_cluster, cluster, is_routable, listen_by_name, resolving, subsets};
+use crate::inputs::{Host, Input};
+use crate::plan::guard::Guard;
+use crate::plan::intentions::Unreadable;
+use crate::plan::listeners::routed_by;
+use crate::plan::settings::Settings;
+use crate::plan::{Planner, Proxy, clusters, routes, tls};
+use crate::resources::Kind;
+
+/// A service behind the gateway.
+struct Linked<'a> {
+    name: &'a str,
+    /// As `gateway-services` has it.
+    link: &'a Value,
+    /// What its sidecar would have as `Proxy`.
+    settings: Value,
+    /// Null unless it is a destination.
+    destination: Value,
+    resolver: Value,
+    rewrites_host: bool,
+}
+
+pub(in crate::plan) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>) {
+    let missing = planner.missing;
+    let entry = planner.entry(TERMINATING_GATEWAY, proxy.service).unwrap_or_default();
+    let mut links = super::links(planner, proxy, &entry);
+    links.retain(|link| link.text("GatewayKind") == TERMINATING_GATEWAY);
+    // Of two services with one server name, the one that the entry names counts.
+    links.sort_by_key(|link| link.has("FromWildcard"));
+    let mut chains = BTreeMap::new();
+    for link in &links {
+        if let Some(linked) = Linked::read(planner, &entry, link) {
+            linked.plan(planner, proxy, &mut chains);
+        }
+    }
+    let is_provisional = planner.missing > missing;
+    listen_by_name(planner, proxy, is_provisional, |_| chains.values().cloned().collect());
+}
+
+impl<'a> Linked<'a> {
+    fn read(planner: &mut Planner<'_>, entry: &Value, link: &'a Value) -> Option<Self> {
+        let name = link["Service"].text("Name");
+        if !is_routable(planner, name) {
+            return None;
+        }
+        let query = ConfigQuery::ProxyDefaults { service: name.into(), upstreams: Vec::new() };
+        let defaults = planner.json(format_args!("the defaults of {name:?}"), Input::Config(query));
+        let resolver = planner.entry("service-resolver", name)?;
+        let defaults = defaults?;
+        let listed_as = if link.has("FromWildcard") { "*" } else { name };
+        let listed = entry.items("Services").iter().find(|service| service.text("Name") == listed_as);
+        Some(Self {
+            name,
+            link,
+            settings: quorate_json::value(merge_defaults(&defaults.to_string(), "{}")).unwrap_or_default(),
+            destination: defaults["Service"]["Destination"].clone(),
+            resolver,
+            rewrites_host: listed.is_none_or(|service| !service.has("DisableAutoHostRewrite")),
+        })
+    }
+
+    /// Adds its resources, and its filter chains by server name. Without the permissions of a sidecar, it gets none.
+    fn plan(&self, planner: &mut Planner<'_>, proxy: &Proxy<'_>, chains: &mut BTreeMap<String, Value>) {
+        let guard = Guard::plan(planner, proxy, self.name, &self.settings);
+        match guard.callers {
+            Err(Unreadable::Refused(_)) => return,
+            Err(Unreadable::NotYet) => return planner.miss(),
+            Ok(_) if !tls::add_leaf(planner, self.name) => return,
+            Ok(_) => {}
+        }
+        for name in self.add_clusters(planner, proxy) {
+            let mut chain = json!({"filter_chain_match": {"server_names": [name]}});
+            chain.set("filters", json!([self.filter(planner, proxy, &name)]));
+            guard.protect(&mut chain);
+            chains.entry(name).or_insert(chain);
+        }
+    }
+
+    /// Returns the names of the clusters that are its own, which are server names too.
+    fn add_clusters(&self, planner: &mut Planner<'_>, proxy: &Proxy<'_>) -> Vec<String> {
+        let is_free =
+            |planner: &Planner<'_>, name: &String| !planner.plan.drafts.contains_key(&(Kind::Cluster, name.clone()));
+        let mut names = Vec::new();
+        for (name, address) in proxy.destination_names(planner, self.name, &self.destination) {
+            if is_free(planner, &name) {
+                planner.add(Kind::Cluster, self.to_address(proxy, &name, address));
+                names.push(name);
+            }
+        }
+        if !self.destination.is_null() {
+            return names;
+        }
+        for (name, group) in subsets(planner, proxy, Reach::Direct, self.name, &self.resolver) {
+            if let Some(Input::Instances(selection)) = group.instances.clone().filter(|_| is_free(planner, &name)) {
+                add_cluster(planner, proxy, self.cluster(proxy, &name), group, &[selection]);
+                names.push(name);
+            }
+        }
+        names
+    }
+
+    fn to_address(&self, proxy: &Proxy<'_>, name: &str, address: &str) -> Value {
+        let port = u16::try_from(self.destination.int("Port")).unwrap_or_default();
+        let host = Host { name: address.to_owned(), port, status: CheckStatus::Passing };
+        let mut cluster = resolving(proxy, self.cluster(proxy, name), &[host], CheckStatus::Passing);
+        if address.parse::<IpAddr>().is_ok() {
+            cluster.set("type", "STATIC".into());
+            cluster.unset("dns_lookup_family");
+            cluster.unset("wait_for_warm_on_init");
+        }
+        cluster
+    }
+
+    fn cluster(&self, proxy: &Proxy<'_>, name: &str) -> Value {
+        let cluster = clusters::balanced(cluster(proxy, name, &self.resolver), &self.resolver["LoadBalancer"]);
+        let mut cluster = clusters::speaking(cluster, &self.protocol());
+        cluster.fill("transport_socket", self.origination().unwrap_or_default());
+        cluster
+    }
+
+    /// TLS to the service, if the entry names a CA for it.
+    fn origination(&self) -> Option<Value> {
+        let file = |field| self.link.has(field).then(|| json!({"filename": self.link[field]}));
+        let mut common = json!({"validation_context": {"trusted_ca": file("CAFile")?}});
+        if let Some((chain, key)) = file("CertFile").zip(file("KeyFile")) {
+            common["tls_certificates"] = json!([{"certificate_chain": chain, "private_key": key}]);
+        }
+        if self.link.has("SNI") {
+            common["validation_context"]["match_typed_subject_alt_names"] =
+                json!([{"san_type": "DNS", "matcher": {"exact": self.link["SNI"]}}]);
+        }
+        if matches!(&*self.protocol(), "http2" | "grpc") {
+            common["alpn_protocols"] = json!(["h2"]);
+        }
+        Some(tls::upstream(json!({"common_tls_context": common, "sni": self.link.text("SNI")})))
+    }
+
+    fn protocol(&self) -> String {
+        Settings(&self.settings["Config"]).protocol()
+    }
+
+    fn filter(&self, planner: &mut Planner<'_>, proxy: &Proxy<'_>, cluster: &str) -> Value {
+        let statistics = format!("upstream.{}", proxy.label(self.name));
+        if !is_http(&self.protocol()) {
+            return proxy.tcp_proxy(&statistics, cluster);
+        }
+        let mut action = routes::to_application(cluster, Settings(&self.settings["Config"]));
+        action.fill("auto_host_rewrite", self.rewrites_host.into());
+        action.fill("hash_policy", routes::hash_policies(&self.resolver["LoadBalancer"]));
+        planner.add(Kind::Routes, routes::table(cluster, routes::for_all(action)));
+        proxy.http_manager(planner, &statistics, &self.protocol(), proxy.naming_the_caller(routed_by(cluster)))
+    }
+}

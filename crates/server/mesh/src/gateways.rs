@@ -1,0 +1,172 @@
+//! What follows from the entries of ingress and terminating gateways: their services, and the names in their certificates.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_state::{ConfigEntry, Links, Reach, Stamp, State, TERMINATING_GATEWAY, Topic, fold};
+use serde_json::{Value, json};
+
+use crate::chain;
+use crate::context::ensure;
+use crate::kinds::{GLOBAL, Kind};
+use crate::lookup::Lookup;
+use crate::tree::{self, Tree, WILDCARD};
+
+/// How many links one gateway may have. Each listener with a wildcard has one for every service.
+const LINKS_MAX: usize = 50_000;
+/// How many DNS names a gateway's certificate may have.
+const HOST_NAMES_MAX: usize = 1_024;
+
+/// An entry for the state, with what that needs to know of its body.
+pub fn stored_entry(kind: String, name: String, body: String, stamp: Stamp) -> ConfigEntry {
+    let mut links = Links::default();
+    match Kind::parse(&kind) {
+        Ok(Kind::IngressGateway | Kind::TerminatingGateway) => {
+            let tree = tree::stored(&body);
+            links.services =
+                listeners(&tree).flat_map(|it| it.items("Services")).map(|it| it.text("Name").into()).collect();
+        }
+        // Searching is much cheaper than parsing.
+        Ok(Kind::ServiceDefaults) if body.contains(r#""Destination":"#) => {
+            links.is_destination = tree::stored(&body).has("Destination");
+        }
+        _ => {}
+    }
+    ConfigEntry { kind, name, body, links, stamp }
+}
+
+/// The parts of a gateway's entry that list services. A terminating gateway has no listeners, and lists them itself.
+fn listeners(tree: &Value) -> impl Iterator<Item = &Value> {
+    tree.items("Listeners").iter().chain([tree])
+}
+
+/// The entry of a gateway. The two kinds never share a name.
+fn entry<'a>(state: &'a State, gateway: &str) -> Option<(Reach, &'a ConfigEntry)> {
+    let of = |reach: Reach| Some((reach, &**state.config_entry(reach.gateway_kind()?, gateway)?));
+    of(Reach::Ingress).or_else(|| of(Reach::Mesh))
+}
+
+/// What [`services`] depends on.
+pub(crate) fn topics(state: &State, gateway: &str) -> Vec<Topic> {
+    let own = [Kind::IngressGateway, Kind::TerminatingGateway].map(|kind| Topic::config_entry(kind.word(), gateway));
+    let mut topics = Vec::from(own);
+    topics.push(Topic::config_kind(Kind::ServiceDefaults.word()));
+    if entry(state, gateway).is_some_and(|(_, entry)| entry.links.services.iter().any(|name| name == WILDCARD)) {
+        topics.extend([Topic::Instances, Topic::config_entry(Kind::ProxyDefaults.word(), GLOBAL)]);
+        topics.extend(Kind::ROUTING.map(|kind| Topic::config_kind(kind.word())));
+    }
+    topics
+}
+
+/// The links of a gateway as the API shows them, by service and port. A service that is named keeps its own settings,
+/// even if a wildcard includes it too.
+pub(crate) fn services(state: &State, gateway: &str) -> Result<Vec<Value>, String> {
+    let Some((reach, entry)) = entry(state, gateway) else { return Ok(Vec::new()) };
+    let tree = tree::stored(&entry.body);
+    let mut wildcard = None;
+    let mut links = BTreeMap::new();
+    for listener in listeners(&tree) {
+        for service in listener.items("Services") {
+            let place = |name: &str| (fold(name).into_owned(), listener.int("Port"));
+            let name = service.text("Name");
+            if name != WILDCARD {
+                links.insert(place(name), link(state, entry, listener, service, name));
+                continue;
+            }
+            let by_protocol = wildcard.get_or_insert_with(|| in_wildcard(state, reach));
+            for name in by_protocol.get(listener.text("Protocol")).into_iter().flatten() {
+                links.entry(place(name)).or_insert_with(|| link(state, entry, listener, service, name));
+            }
+            ensure!(links.len() <= LINKS_MAX, "the gateway {gateway:?} has more than {LINKS_MAX} links to services");
+        }
+    }
+    Ok(links.into_values().collect())
+}
+
+/// The services that a wildcard includes. For an ingress gateway they are sorted by protocol, and otherwise under none.
+fn in_wildcard(state: &State, reach: Reach) -> BTreeMap<String, Vec<&str>> {
+    let destinations = state.config_entries_of(Kind::ServiceDefaults.word()).filter(|it| it.links.is_destination);
+    let registered = state.service_names().chain(state.virtual_ips().map(|it| &*it.service));
+    let names = BTreeSet::from_iter(registered.chain(destinations.map(|entry| &*entry.name)));
+    let mut entries = Lookup::new(state);
+    let mut by_protocol = BTreeMap::<_, Vec<_>>::new();
+    for name in names.into_iter().filter(|name| *name != WILDCARD && state.is_in_wildcard(reach, name)) {
+        let protocol = match reach {
+            Reach::Ingress => chain::summarize(&mut entries, name).map(|chain| chain.protocol).unwrap_or_default(),
+            _ => String::new(),
+        };
+        by_protocol.entry(protocol).or_default().push(name);
+    }
+    by_protocol
+}
+
+fn link(state: &State, entry: &ConfigEntry, listener: &Value, service: &Value, name: &str) -> Value {
+    let mut link = json!({"Gateway": {"Name": entry.name}, "Service": {"Name": name}, "GatewayKind": entry.kind});
+    for field in ["Port", "Protocol"] {
+        link.fill(field, listener[field].clone());
+    }
+    for field in ["Hosts", "CAFile", "CertFile", "KeyFile", "SNI"] {
+        link.fill(field, service[field].clone());
+    }
+    link.fill("FromWildcard", (service.text("Name") == WILDCARD).into());
+    if entry.kind == Kind::TerminatingGateway.word() && state.is_destination(name) {
+        link.set("ServiceKind", "destination".into());
+    }
+    link.set("CreateIndex", entry.stamp.created.into());
+    link.set("ModifyIndex", entry.stamp.modified.into());
+    link
+}
+
+/// The filter for the mesh instances of a subset. A terminating gateway stands for all subsets, and picks the instances itself.
+pub fn subset_filter(filter: &str) -> String {
+    if filter.is_empty() { String::new() } else { format!("Service.Kind == {TERMINATING_GATEWAY:?} or ({filter})") }
+}
+
+/// The hosts that an ingress gateway's entry lists for listeners with the mesh's certificate, without their ports.
+pub fn host_names(tree: &Value) -> BTreeSet<String> {
+    let secure = tree.items("Listeners").iter().filter(|it| tree["TLS"].has("Enabled") || it["TLS"].has("Enabled"));
+    let hosts = secure.flat_map(|it| it.items("Services")).flat_map(|it| it.texts("Hosts"));
+    hosts.filter(|host| *host != WILDCARD).map(without_port).collect()
+}
+
+fn without_port(host: &str) -> String {
+    host.split(':').next().unwrap_or(host).trim_end_matches('.').to_ascii_lowercase()
+}
+
+/// Checks that a service may have these DNS names in its certificate, and returns them without ports.
+///
+/// Only an ingress gateway may: the hosts of its entry, and wildcards below `ingress`.
+pub fn check_host_names(
+    state: &State,
+    datacenter: &str,
+    domain: &str,
+    service: &str,
+    names: &[String],
+) -> Result<Vec<String>, String> {
+    if names.is_empty() {
+        return Ok(Vec::new());
+    }
+    let entry = state.config_entry(Kind::IngressGateway.word(), service).filter(|entry| entry.name == service);
+    let tree = tree::stored(&entry.ok_or("only the certificate of an ingress gateway can have DNS names")?.body);
+    ensure!(names.len() <= HOST_NAMES_MAX, "a certificate may have at most {HOST_NAMES_MAX} DNS names");
+    let listed = tree.items("Listeners").iter().flat_map(|it| it.items("Services")).flat_map(|it| it.texts("Hosts"));
+    let listed = BTreeSet::from_iter(listed.map(without_port));
+    let names = BTreeSet::from_iter(names.iter().filter(|name| *name != WILDCARD).map(|name| without_port(name)));
+    for name in &names {
+        ensure!(listed.contains(name) || name.starts_with("*.ingress."), "the gateway's entry has no host {name:?}");
+        check_is_no_server(name, datacenter, domain)?;
+    }
+    Ok(names.into_iter().collect())
+}
+
+/// Checks that a host in lower case can't pass for `server.DATACENTER.DOMAIN`, in any datacenter. Consul's agents trust
+/// the mesh's CA for servers too.
+pub fn check_is_no_server(name: &str, datacenter: &str, domain: &str) -> Result<(), String> {
+    let could_pass = match Vec::from_iter(name.splitn(3, '.'))[..] {
+        ["server" | WILDCARD, second, rest] if rest.eq_ignore_ascii_case(domain.trim_matches('.')) => {
+            second != "ingress" || second.eq_ignore_ascii_case(datacenter)
+        }
+        _ => false,
+    };
+    ensure!(!could_pass, "the host {name:?} could pass for a server, so no gateway gets a certificate for it");
+    Ok(())
+}

@@ -1,0 +1,47 @@
+//! The upstreams of a transparent proxy, which follow from the intentions.
+
+use std::collections::BTreeMap;
+
+use quorate_state::{FORMAT_OF_VIRTUAL_IPS, Reach, State, VirtualIp, fold};
+use serde_json::{Value, json};
+
+use crate::context::{Checked, Context, ensure};
+use crate::intentions;
+use crate::kinds::Kind;
+use crate::tree::{Tree, WILDCARD};
+
+/// A service with its addresses. The first is the one that the servers have assigned.
+pub(crate) fn with_addresses(entry: &VirtualIp) -> Value {
+    json!({"Name": entry.service, "VirtualIPs": Value::from_iter(entry.addresses().map(|it| it.to_string()))})
+}
+
+pub(crate) fn check_format(state: &State) -> Checked {
+    ensure!(
+        state.format() >= FORMAT_OF_VIRTUAL_IPS,
+        "virtual IPs need format {FORMAT_OF_VIRTUAL_IPS}; upgrade all servers, and run quorate operator upgrade finalize"
+    );
+    Ok(())
+}
+
+/// The services and destinations that a service may call, at least with some requests. This only decides what its proxy
+/// has a route to: the other end enforces the intentions.
+pub(crate) fn upstreams(state: &State, context: &Context<'_>, service: &str) -> Result<Vec<Value>, String> {
+    check_format(state)?;
+    let mut decisions = BTreeMap::new();
+    for intention in intentions::from_source(state, service) {
+        let is_allowed = intention.text("Action") == "allow" || intention.has("Permissions");
+        decisions.entry(fold(intention.text("DestinationName")).into_owned()).or_insert(is_allowed);
+    }
+    let otherwise = decisions.get(WILDCARD).copied().unwrap_or(context.allows_by_default);
+    let is_wanted =
+        |name: &str| name != service && name != WILDCARD && decisions.get(&*fold(name)).copied().unwrap_or(otherwise);
+    let services = state.virtual_ips().filter(|it| is_wanted(&it.service) && !state.is_destination(&it.service));
+    let destinations = state.config_entries_of(Kind::ServiceDefaults.word());
+    let destinations = destinations.filter(|entry| entry.links.is_destination && is_wanted(&entry.name));
+    // Otherwise whoever may write any service could cut off any outside address.
+    let mut destinations = Vec::from_iter(destinations.filter(|it| !state.gateways(Reach::Mesh, &it.name).is_empty()));
+    // Of two with the same address, the first counts.
+    destinations.sort_by_key(|entry| !state.is_named_by_terminating_gateway(&entry.name));
+    let destinations = destinations.into_iter().map(|entry| json!({"Name": entry.name, "IsDestination": true}));
+    Ok(services.map(|entry| with_addresses(entry)).chain(destinations).collect())
+}
