@@ -1,6 +1,7 @@
 """What runs behind the sidecars, and how it is called."""
 
 import contextlib
+import functools
 import http.client
 import http.server
 import json
@@ -13,6 +14,8 @@ import grpc
 from lib.checks import SECONDS_MAX
 
 LOOPBACK = "127.0.0.1"
+# The answer to a health check, encoded.
+SERVING = b"\x08\x01"
 # Servers of gRPC stop when nothing refers to them.
 _grpc_servers = []
 
@@ -62,22 +65,37 @@ def echo(connection):
         connection.sendall(data)
 
 
-def serve(protocol, name):
-    """Starts an application, and returns its port."""
+def serve(protocol, name, address=LOOPBACK, tls=None):
+    """Starts an application, and returns its port. Only TCP and HTTP can have TLS."""
     if protocol in ("grpc", "http2"):
         methods = {"Name": grpc.unary_unary_rpc_method_handler(lambda *_: name.encode())}
-        _grpc_servers.append(grpc.server(ThreadPoolExecutor(2), [grpc.method_handlers_generic_handler("test", methods)]))
-        port = _grpc_servers[-1].add_insecure_port(f"{LOOPBACK}:0")
+        services = {"test": methods, "grpc.health.v1.Health": {"Check": grpc.unary_unary_rpc_method_handler(lambda *_: SERVING)}}
+        _grpc_servers.append(grpc.server(ThreadPoolExecutor(2), [grpc.method_handlers_generic_handler(*it) for it in services.items()]))
+        port = _grpc_servers[-1].add_insecure_port(f"{address}:0")
         _grpc_servers[-1].start()
         return port
-    server = Server((LOOPBACK, 0), Web if protocol == "http" else Echo)
+    server = Server((address, 0), Web if protocol == "http" else Echo)
+    if tls:
+        server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
     server.name = name
     threading.Thread(target=server.serve_forever, daemon=True).start()
     return server.server_address[1]
 
 
+class Named:
+    """TLS that asks for a server name."""
+
+    def __init__(self, context, name):
+        self.wrap_socket = functools.partial(context.wrap_socket, server_hostname=name)
+
+
+def endpoint(port):
+    """Wherever a port of loopback is expected, an address with a port will do."""
+    return port if isinstance(port, tuple) else (LOOPBACK, port)
+
+
 def connect(port, tls=None):
-    connection = socket.create_connection((LOOPBACK, port), SECONDS_MAX)
+    connection = socket.create_connection(endpoint(port), SECONDS_MAX)
     return tls.wrap_socket(connection) if tls else connection
 
 
@@ -100,9 +118,9 @@ def is_open(port, tls=None):
 
 def request(port, path="/", method="GET", headers=(), tls=None):
     """The status, the body, as JSON if it is that, and the headers."""
-    with contextlib.closing(http.client.HTTPConnection(LOOPBACK, port)) as connection:
+    with contextlib.closing(http.client.HTTPConnection(*endpoint(port))) as connection:
         connection.sock = connect(port, tls)
-        connection.putrequest(method, path)
+        connection.putrequest(method, path, skip_host="Host" in dict(headers))
         for header in headers:
             connection.putheader(*header)
         connection.endheaders()
@@ -115,6 +133,14 @@ def name_at(port, *arguments, **options):
     """Who answers, or the status."""
     status, body, _ = request(port, *arguments, **options)
     return body["name"] if status == 200 else status
+
+
+def name_or_closed(port, *arguments, **options):
+    """Who answers, the status, or "closed"."""
+    try:
+        return name_at(port, *arguments, **options)
+    except (OSError, http.client.HTTPException):
+        return "closed"
 
 
 def grpc_name(channel):

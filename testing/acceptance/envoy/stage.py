@@ -12,6 +12,7 @@ from urllib.parse import quote
 
 import applications
 from applications import LOOPBACK, request
+from lib import tools
 from lib.checks import SECONDS_MAX, same
 from lib.sidecars import MANAGEMENT, SETTINGS, Mesh, Process, until
 from server import QUORATE_BIN, Server, free_port
@@ -24,9 +25,10 @@ class Envoy:
     id: str
     # The public port, that of the admin API, and the local ones by upstream.
     port: int
-    admin: int
+    admin: int | tuple[str, int]
     upstreams: dict[str, int]
     process: Process | None = None
+    is_from_consul: bool = False
 
     def statistics(self):
         return {it["name"]: it["value"] for it in request(self.admin, "/stats?format=json")[1]["stats"] if "name" in it}
@@ -35,24 +37,28 @@ class Envoy:
         until(f"{self.id} is ready", lambda: request(self.admin, "/ready")[0] == 200)
 
     def is_content(self):
-        """Fails if it has rejected anything, or got a deprecated field."""
-        counted = ("update_rejected", "deprecated_feature_use", "config_fail", "unknown_fields")
+        """Fails if it has rejected anything, or got a deprecated field. Consul's agent always sends some of those."""
+        counted = ("update_rejected", "config_fail", "unknown_fields", *([] if self.is_from_consul else ["deprecated_feature_use"]))
         same({name: value for name, value in self.statistics().items() if value and name.endswith(counted)}, {})
-        assert "deprecated" not in self.process.log.read_text().lower(), self.process.log.read_text()
+        assert self.is_from_consul or "deprecated" not in self.process.log.read_text().lower(), self.process.log.read_text()
 
 
 class Stage(Mesh):
-    def __init__(self, directory, settings, is_consul=False, place=None):
+    def __init__(self, directory, settings, is_consul=False, place=None, wan_port=-1):
         self.directory, self.processes, self.grpc_port = pathlib.Path(directory), [], free_port()
-        arguments = (f"-hcl={settings}", "-serf-wan-port=-1", f"-grpc-port={self.grpc_port}")
+        arguments = (f"-hcl={settings}", f"-serf-wan-port={wan_port}", f"-grpc-port={self.grpc_port}")
         self.agent = Server(directory, is_consul=is_consul, arguments=arguments, place=place)
         for other in self.agent.others:
             other._command += arguments[:2]
-        self.program = self.agent._command[0] if is_consul else QUORATE_BIN
+        self.program = self.agent._command[0]
+        self.has_consul_agent = self.program != QUORATE_BIN
 
     def write(self, kind, name, **fields):
         # Consul takes none during its first moments.
         until(f"{kind} is written", lambda: self.api("config", {"Kind": kind, "Name": name} | fields))
+
+    def delete(self, kind, name):
+        same(tools.call(self.agent.http_port, "DELETE", f"config/{kind}/{name}", token=MANAGEMENT) in (True, {}), True)
 
     def add(self, name, protocol="tcp", upstreams=(), instance="", proxy=None, **fields):
         """Registers an instance of a new application with its sidecar. An upstream is a name, or its fields."""
@@ -61,16 +67,17 @@ class Stage(Mesh):
         instance, port = instance or name, free_port()
         check = {"CheckID": f"{instance}-up", "TTL": "1h", "Status": "passing"}
         sidecar = {"Port": port, "Proxy": {"Upstreams": upstreams} | (proxy or {}), "Checks": [check]}
-        service = {"ID": instance, "Name": name, "Address": LOOPBACK, "Port": applications.serve(protocol, instance)}
+        service = {"ID": instance, "Name": name, "Address": LOOPBACK, "Port": fields.get("Port") or applications.serve(protocol, instance)}
         self.api("agent/service/register", service | fields | {"Connect": {"SidecarService": sidecar}})
         return Envoy(f"{instance}-sidecar-proxy", port, free_port(), {it["DestinationName"]: it["LocalBindPort"] for it in upstreams})
 
-    def launch(self, envoy, token, *flags, **variables):
+    def launch(self, envoy, token, *flags, prefix=(), **variables):
         flags = flags or (f"-grpc-addr={LOOPBACK}:{self.grpc_port}",)
-        own = [f"-proxy-id={envoy.id}", f"-admin-bind={LOOPBACK}:{envoy.admin}", f"-envoy-binary={ENVOY_BIN}", *flags]
+        own = [f"-proxy-id={envoy.id}", "-admin-bind={}:{}".format(*applications.endpoint(envoy.admin)), f"-envoy-binary={ENVOY_BIN}", *flags]
         options = ["--concurrency", "1", "--log-level", "warn", "--drain-time-s", "1", "--disable-hot-restart"]
         options += ["--file-flush-interval-msec", "20"]
-        command = [self.program, "connect", "envoy", *own, "--", *options]
+        command = [*prefix, self.program, "connect", "envoy", *own, "--", *options]
+        envoy.is_from_consul = self.has_consul_agent
         envoy.process = self.run(envoy.id, *command, CONSUL_HTTP_TOKEN=token, **variables)
         return envoy
 
@@ -100,6 +107,11 @@ class Stage(Mesh):
         ended = subprocess.run([self.program, *words], env=variables, capture_output=True, text=True, timeout=SECONDS_MAX, check=False)
         return ended.returncode, ended.stdout + ended.stderr
 
+    def end_envoys(self):
+        """Even an idle one takes processor time."""
+        for process in self.processes:
+            process.end()
+
     def stop(self):
         super().stop()
         for other in self.agent.others:
@@ -111,7 +123,9 @@ def becomes(what, look, expected):
 
 
 def dump(envoy, resource):
-    return request(envoy.admin, f"/config_dump?resource={resource}")[1].get("configs", [])
+    status, body, _ = request(envoy.admin, f"/config_dump?resource={resource}")
+    # Envoy knows no such resource as routes until it has used one.
+    return [] if status == 404 else body.get("configs", [])
 
 
 def typed(message, **fields):
@@ -123,10 +137,10 @@ def text(value):
 
 
 @contextlib.contextmanager
-def staged(settings=SETTINGS, **options):
+def staged(settings=SETTINGS, kind=Stage, **options):
     """A running stage. It ends with the warnings of its logs if DETAILS is set, or on a failure."""
     with tempfile.TemporaryDirectory(prefix="acceptance-") as directory:
-        stage, shows_logs = Stage(directory, settings, **options), True
+        stage, shows_logs = kind(directory, settings, **options), True
         try:
             stage.start()
             yield stage
@@ -134,5 +148,5 @@ def staged(settings=SETTINGS, **options):
         finally:
             stage.stop()
             for log in sorted(stage.directory.glob("*.log")) if shows_logs else []:
-                lines = [line[:400] for line in log.read_text(errors="replace").splitlines() if not any(it in line for it in ["[INFO]", "no configured limit"])]
+                lines = [line[:400] for line in log.read_text(errors="replace").splitlines() if not any(it in line for it in ["[INFO]", "no configured limit", "Deprecated field"])]
                 print(f"--- {log.name} ---", *lines[-12:], sep="\n")
