@@ -213,9 +213,9 @@ class Both:
         self._record(None, "PUT", target, answers, View())
         return Step(self, answers)
 
-    def watch(self, questions: list[str], method: str, target: str, body=None) -> None:
+    def watch(self, questions: list[str], method: str, target: str, body=None, **view) -> None:
         """Parks all questions on both servers, does one write, and compares which questions it woke and with what answers."""
-        with self._parked(questions, f"{method} {target}"):
+        with self._parked(questions, f"{method} {target}", **view):
             self.request(method, target, body)
 
     def watch_restore(self, questions: list[str], target: str, archives: list[bytes]) -> None:
@@ -225,7 +225,7 @@ class Both:
             self.forget_indices()
 
     @contextmanager
-    def _parked(self, questions: list[str], write: str, must_wake: bool = False):
+    def _parked(self, questions: list[str], write: str, must_wake: bool = False, **view):
         watchers = [Watcher(side, question) for question in questions for side in self.sides]
         for watcher in watchers:
             watcher.look()
@@ -235,9 +235,9 @@ class Both:
         for watcher in watchers:
             watcher.join()
         for reference, subject in zip(watchers[::2], watchers[1::2]):
-            self._judge(reference, subject, write, must_wake)
+            self._judge(reference, subject, write, must_wake, view_of(subject.question, **view))
 
-    def _judge(self, reference: "Watcher", subject: "Watcher", write: str, must_wake: bool) -> None:
+    def _judge(self, reference: "Watcher", subject: "Watcher", write: str, must_wake: bool, view: View) -> None:
         """The rules of waking: never miss a change, never wake where the reference does not, never answer late."""
         what = f"{subject.question} parked over {write}"
         found = []
@@ -251,7 +251,6 @@ class Both:
         if subject.seconds > WATCH_SECONDS + LATE_SECONDS_MAX:
             found.append(Disagreement("wake-up", f"{reference.seconds:.2f} s", f"{subject.seconds:.2f} s, too late"))
         normalizers = (self.reference.normalizer, self.subject.normalizer)
-        view = view_of(subject.question)
         # Consul sometimes wakes a question for nothing, and then returns the answer from before the write.
         for_nothing = reference.woke and not reference.changed() and subject.changed()
         if reference.answer and subject.answer and not for_nothing:

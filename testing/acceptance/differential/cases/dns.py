@@ -189,7 +189,7 @@ def the_zone_itself(both):
 
 
 @case
-def what_does_not_exist_yet(both):
+def names_of_the_mesh_without_one(both):
     three_webs(both)
     for name in ("web.connect", "web.virtual", "web.ingress"):
         both.dns(f"{name}.consul")

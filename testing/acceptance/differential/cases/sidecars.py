@@ -53,7 +53,7 @@ def web(sidecar: dict, **more) -> dict:
 
 
 def plain(value):
-    """Leaves out Consul's virtual addresses, which only Envoy uses, and the outputs of checks that may not have run."""
+    """Leaves out the virtual IPs, which depend on earlier cases, and the outputs of checks that may not have run."""
     if isinstance(value, list):
         return [plain(item) for item in value]
     if not isinstance(value, dict):
