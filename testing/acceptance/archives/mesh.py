@@ -1,10 +1,12 @@
-"""The config entries, the intentions and the CA that go into an archive, and what must be true after a restore."""
+"""The config entries, the intentions, the virtual IPs and the CA that go into an archive, and what must be true after a restore."""
 
 import pathlib
 import subprocess
 from collections.abc import Callable
 from typing import Any
 
+from lib import dns
+from lib.checks import SECONDS_MAX
 from server import Server
 
 Call = Callable[..., Any]
@@ -28,6 +30,11 @@ NEWER_ENTRIES = [
     {"Kind": "mesh", "TransparentProxy": {"MeshDestinationsOnly": True}, "Meta": {"owner": "ops"}},
     {"Kind": "exported-services", "Name": "default", "Services": [{"Name": "web", "Consumers": [{"PeerName": "far"}]}]},
 ]
+NODE = {"Node": "edge", "Address": "10.0.0.6"}
+# Not in the order of their names, so a server that gave out new addresses would give different ones.
+NATIVE = ["zebra", "gone", "ant"]
+WITH_VIRTUAL_IPS = ["web", "billing", "zebra", "ant"]
+LINKS = "/v1/catalog/gateway-services/"
 QUESTIONS = [
     *(f"/v1/config/{entry['Kind']}" for entry in ENTRIES),
     "/v1/connect/ca/roots",
@@ -35,6 +42,9 @@ QUESTIONS = [
     "/v1/connect/intentions/check?source=web&destination=db",
     "/v1/connect/intentions/check?source=other&destination=db",
     "/v1/health/connect/web",
+    "/v1/health/connect/billing",
+    "/v1/health/ingress/db",
+    "/v1/catalog/node/edge",
 ]
 NEWER_QUESTIONS = [*(f"/v1/config/{entry['Kind']}" for entry in NEWER_ENTRIES), "/v1/connect/intentions"]
 
@@ -57,11 +67,43 @@ def questions(version: str) -> list[str]:
     return QUESTIONS if version.startswith("1.8.") else QUESTIONS + NEWER_QUESTIONS
 
 
+def register(server: Server, call: Call, name: str, **fields: Any) -> None:
+    call(server, "PUT", "/v1/catalog/register", NODE | {"Service": {"Service": name, "Port": 443} | fields})
+
+
+def virtual_ips(server: Server, names: list[str]) -> list[str]:
+    answers = (dns.ask_udp(server.dns_port, dns.question(f"{name}.virtual.consul"), SECONDS_MAX) for name in names)
+    return [record.data for answer in answers for record in dns.read(answer).answer]
+
+
+def links(server: Server, call: Call) -> list[tuple]:
+    found = call(server, "GET", f"{LINKS}in") + call(server, "GET", f"{LINKS}out")
+    return [(it["Gateway"]["Name"], it["Service"]["Name"], it.get("Port"), it.get("SNI")) for it in found]
+
+
+def of_gateways(old: Server, new: Server, call: Call, version: str) -> list[tuple[bool, str, object]]:
+    """The links and the virtual IPs are back, and a new service gets an address that nobody has."""
+    linked, before, after = links(new, call), *(virtual_ips(it, WITH_VIRTUAL_IPS) for it in (old, new))
+    register(new, call, "later", Connect={"Native": True})
+    later = virtual_ips(new, ["later"])
+    return [
+        (linked == [("in", "db", 80, None), ("out", "billing", None, "billing.test")], "gateways have their services", linked),
+        # Consul has them since 1.11.
+        (before == after or version.startswith(("1.8.", "1.9.", "1.10.")), "virtual IPs are the same", (before, after)),
+        (len({*after, *later}) == len(WITH_VIRTUAL_IPS) + 1, "each service has a virtual IP of its own", (after, later)),
+    ]
+
+
 def fill(server: Server, call: Call, version: str) -> None:
-    """Writes the entries and two intentions with ids, and rotates the root."""
+    """Writes the entries, their gateways and two intentions with ids, and rotates the root."""
     server.wait_for("/v1/connect/ca/roots", lambda found: found["Roots"])
     for entry in ENTRIES if version.startswith("1.8.") else ENTRIES + NEWER_ENTRIES:
         call(server, "PUT", "/v1/config", entry if version.startswith("1.13.") else comparable(entry))
+    for name in NATIVE:
+        register(server, call, name, Connect={"Native": True})
+    call(server, "PUT", "/v1/catalog/deregister", NODE | {"ServiceID": "gone"})
+    register(server, call, "in", Kind="ingress-gateway")
+    register(server, call, "out", Kind="terminating-gateway")
     for source, action in (("*", "deny"), ("web", "allow")):
         intention = {"SourceName": source, "DestinationName": "db", "Action": action, "Meta": {"by": "ops"}}
         call(server, "POST", "/v1/connect/intentions", intention)

@@ -58,6 +58,8 @@ class Stage:
 
     def __init__(self, directory: pathlib.Path) -> None:
         self.directory, self.everyone, self.agents = directory, [], []
+        # By service, as they were given out.
+        self.virtual_ips: dict[str, str] = {}
         for words in (["ca", "create"], ["cert", "create", "-server"]):
             subprocess.run([QUORATE_BIN, "tls", *words], cwd=directory, check=True, stdout=subprocess.DEVNULL)
         (directory / "quorate").symlink_to(pathlib.Path(QUORATE_BIN).resolve())

@@ -8,6 +8,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
+import gateways
 from crashes import kill_at
 from lib.agents import Agent, wait_until
 from lib.checks import SECONDS_MAX, same
@@ -30,13 +31,10 @@ SWITCH_STEPS = [
 BACK_STEPS = ["PUT .*to-consul", "PUT .*/hand-back"]
 OPERATIONS_MAX = 64
 IS_OLD = CONSUL_SERVERS == "1.8.7"
-GATEWAYS = [
-    {"Kind": "terminating-gateway", "Name": "out"},
-    {"Kind": "ingress-gateway", "Name": "in", "Listeners": [{"Port": 1, "Services": [{"Name": "web"}]}]},
-]
 CONFIG_ENTRIES = [
     {"Kind": "proxy-defaults", "Name": "global", "Config": {"local_connect_timeout_ms": 900}},
     {"Kind": "service-resolver", "Name": "web", "ConnectTimeout": "3s"},
+    *gateways.ENTRIES,
 ]
 if not IS_OLD:
     CONFIG_ENTRIES += [
@@ -58,12 +56,15 @@ def fill(stage: Stage, keys: int) -> None:
     put(consul, "acl/role", {"Name": "programs", "Policies": [{"Name": "program"}]})
     for entry in CONFIG_ENTRIES:
         put(consul, "config", entry)
+    gateways.register(consul)
+    stage.virtual_ips = {} if IS_OLD else gateways.assign_virtual_ips(consul)
 
 
 def assert_uses(stage: Stage, servers: list) -> None:
     for agent in stage.agents:
         assert agent.get("/v1/status/leader").partition(":")[0] in [server.address for server in servers], agent.name
         same([agent.request("GET", f"/v1/kv/{key}")[0] for key in ("data/0", "secret/a")], [200, 403])
+    gateways.assert_kept(stage.agents[0], stage.virtual_ips)
 
 
 @contextlib.contextmanager
@@ -143,15 +144,14 @@ def a_rehearsal_finds_the_same_answers(stage: Stage, programs: Programs) -> None
     programs.go_on()
 
 
-def gateways_are_a_loss_of_their_own(stage: Stage, _: Programs) -> None:
+def federation_through_gateways_is_a_loss_of_its_own(stage: Stage, _: Programs) -> None:
     consul = stage.consul[0].address
-    for entry in GATEWAYS:
-        put(consul, "config", entry)
-    assert re.search(rf"config entries +{len(CONFIG_ENTRIES + GATEWAYS)} +0 +0", stage.follow("Rehearse"))
-    stage.expect("check -accept-loss=other", 2, "ingress-gateway/in, terminating-gateway/out (-accept-loss=gateways)")
+    gateway = {"Service": "bridge", "Kind": "mesh-gateway", "Port": 443, "Meta": {"consul-wan-federation": "1"}}
+    put(consul, "catalog/register", gateways.NODE | {"Service": gateway})
+    stage.follow("Rehearse")
+    stage.expect("check -accept-loss=other", 2, "federation through mesh gateways: bridge (-accept-loss=gateways)")
     stage.expect("check -accept-loss=gateways", 0, "(accepted)")
-    for entry in GATEWAYS:
-        same(request(consul, "DELETE", f"config/{entry['Kind']}/{entry['Name']}")[0], 200)
+    put(consul, "catalog/deregister", gateways.NODE | {"ServiceID": "bridge"})
 
 
 def waiting_servers_ask_consul_about_tokens(stage: Stage, _: Programs) -> None:
@@ -327,7 +327,7 @@ TROUBLE = [
     check_names_what_is_in_the_way,
     wrong_addresses_are_named,
     a_rehearsal_finds_the_same_answers,
-    gateways_are_a_loss_of_their_own,
+    federation_through_gateways_is_a_loss_of_its_own,
     waiting_servers_ask_consul_about_tokens,
     a_switch_needs_an_operator_who_accepts_its_losses,
     a_hold_ends_when_the_command_fails_or_dies,
