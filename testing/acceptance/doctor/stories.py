@@ -435,8 +435,9 @@ def a_cluster_is_upgraded_and_goes_back(site: Site) -> None:
         server.use_binary(QUORATE_BIN)
         server.restart()
         client.await_writes()
+    client.expect("upgrade-not-finalized")
+    assert "Finalized the upgrade" in client.succeed("operator upgrade finalize")
     client.expect()
-    assert "nothing to finalize" in client.succeed("operator upgrade finalize").lower()
     client.back_up()
     for server in servers:
         assert (server.data / "last-backup").exists()

@@ -136,7 +136,9 @@ def one_server_is_upgraded_and_grows(stage: Stage, release: Release) -> str:
 
 
 def a_cluster_is_upgraded_server_by_server(stage: Stage, release: Release) -> str:
-    servers = [stage.add(name, release.binary(), ["-server", "-bootstrap-expect=3", ACL]) for name in "abc"]
+    # Virtual IPs need the CA, which earlier releases lack.
+    connect = ["-hcl=connect { enabled = true }"] if release.can_return else []
+    servers = [stage.add(name, release.binary(), ["-server", "-bootstrap-expect=3", ACL, *connect]) for name in "abc"]
     client = stage.add("client", release.binary(), [ACL, "-hcl=leave_on_terminate = false"])
     stage.await_voters(3)
     stage.fill(client, release)
@@ -157,6 +159,11 @@ def upgrade_command(node: Node, verb: str) -> str:
     return ended.stdout
 
 
+def virtual_ip(node: Node) -> dict | None:
+    [instance] = until("the instance is listed", lambda: node.read("catalog/service/meshed"))
+    return (instance.get("ServiceTaggedAddresses") or {}).get("consul-virtual")
+
+
 def an_upgrade_is_undone(stage: Stage, release: Release) -> str:
     a_cluster_is_upgraded_server_by_server(stage, release)
     *servers, client = stage.nodes
@@ -166,16 +173,20 @@ def an_upgrade_is_undone(stage: Stage, release: Release) -> str:
         expect(not list(server.data.glob("raft/*.snapshot")), "no snapshot is from the old release")
     while not all(list(server.data.glob("raft/*.snapshot")) for server in servers):
         until("a large value is written", lambda: client.put("kv/filler", bytes(500_000)))
-    # Format 13 only adds messages, so not even this closes the way back.
-    finalized = upgrade_command(client, "finalize")
-    expect(finalized.startswith("Nothing to finalize"), "there is nothing to finalize", finalized)
+    # It would get a virtual IP, but that must not close the way back.
+    native = {"Service": "meshed", "Port": 80, "Connect": {"Native": True}}
+    client.put("catalog/register", {"Node": "meshed", "Address": "10.0.0.1", "Service": native})
     for node in stage.nodes:
         status = upgrade_command(node, "status")
         expect(status.startswith("Format 12 is active."), f"{node.node} says that the old format is active", status)
+        expect("virtual IPs" in status, f"{node.node} says what waits", status)
     for node in [client, *servers]:
         stage.switch(node, release.binary())
     for node in stage.nodes:
         stage.switch(node, QUORATE_BIN)
-    upgrade_command(client, "finalize")
+    expect(not virtual_ip(client), "there are no virtual IPs yet")
+    finalized = upgrade_command(client, "finalize")
+    expect(finalized.startswith("Finalized the upgrade"), "the upgrade is finalized", finalized)
     until("the upgrade is complete", lambda: all(it.read("operator/upgrade")["State"] == "complete" for it in stage.nodes))
+    until("an older instance has its virtual IP", lambda: virtual_ip(client))
     return f"{len(stage.writer.acknowledged)} writes"
