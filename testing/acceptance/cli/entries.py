@@ -55,8 +55,10 @@ CASES = [
     case("intention get web db"),
     case("config write -", stdin=b'Kind = "ingress-gateway" Name = "door"'),
     case("config delete -kind=ingress-gateway -name=door"),
+    case("config write -", stdin=b'Kind = "exported-services" Name = "default"'),
+    case("config delete -kind=exported-services -name=default"),
 ]
-WARNING = re.compile(r"^Warning: .*does not configure gateways\n", re.MULTILINE)
+WARNING = re.compile(r"^Warning: exported-services/.*has no cluster peering or partitions\n", re.MULTILINE)
 
 
 def run(binary: str, agent: server.Server, directory: pathlib.Path, one: Case) -> tuple[int, str, str]:
@@ -85,7 +87,7 @@ def outcomes(programs: dict[str, str], directory: pathlib.Path) -> list[tuple[st
     with concurrent.futures.ThreadPoolExecutor() as pool:
         printed = dict(zip(programs, pool.map(lambda kind: results(programs, directory, kind), programs), strict=True))
     reference = printed["consul"].pop("consul")
-    found = [("a gateway gets a warning", bool(WARNING.match(printed["quorate"]["quorate"][-2][2])))]
+    found = [("an entry without effect gets a warning", bool(WARNING.match(printed["quorate"]["quorate"][-2][2])))]
     for kind, by_program in printed.items():
         for program, runs in by_program.items():
             for one, expected, (code, output, errors) in zip(CASES, reference, runs, strict=True):

@@ -82,7 +82,8 @@ def misuse_is_explained():
         file = mesh.directory / "file"
         file.write_text("precious")
         for words, message in [
-            ("envoy -gateway=mesh", "Gateways are not supported"),
+            ("envoy -gateway=mesh", "No mesh-gateway services registered"),
+            ("envoy -gateway=api", "-gateway=api is not supported"),
             ("proxy", "must be specified"),
             ("proxy -sidecar-for=web", "No sidecar proxy registered for web"),
             ("proxy -service=web -listen=:1", "-service-addr must be specified"),

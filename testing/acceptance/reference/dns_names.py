@@ -46,12 +46,17 @@ def each_form_of_name_is_answered(server: Server) -> None:
     ports = [{"Name": "http", "Port": 80, "Default": True}]
     register(server, "n3", "10.0.0.3", Service="api", Tags=["v1"], Ports=ports)
     register(server, "n3", "10.0.0.3", Service="proxy", Kind="connect-proxy", Port=1, Proxy={"DestinationServiceName": "api"})
+    register(server, "n3", "10.0.0.3", Service="door", Kind="ingress-gateway")
+    listener = {"Port": 80, "Services": [{"Name": "api"}]}
+    call(server.http_port, "config", {"Kind": "ingress-gateway", "Name": "door", "Listeners": [listener]})
+    virtual = call(server.http_port, "catalog/connect/api")[0]["ServiceTaggedAddresses"]["consul-virtual"]["Address"]
     shell(server, """curl -f localhost:8500/v1/query -d '{"Name": "q", "Service": {"Service": "api"}}'""")
     words = {"SERVICE": "api", "TAG": "v1", "PORT": "http", "QUERY": "q", "PROTOCOL": "udp", "NODE": "n3", "HEX": "0a000003"}
     for form in NAMES:
-        for datacenter in ["", ".dc1", ".dc1.dc"] + ([] if "QUERY" in form else [".all-dcs"]):
+        address = virtual if "virtual" in form else "10.0.0.3"
+        for datacenter in ["", ".dc1", ".dc1.dc"] + ([] if "QUERY" in form or "virtual" in form else [".all-dcs"]):
             name = re.sub("[A-Z]+", lambda word: words[word[0]], form) + f"{datacenter}.consul"
-            same((name, [record.data for record in ask(server, name).answer]), (name, ["10.0.0.3"]))
+            same((name, [record.data for record in ask(server, name).answer]), (name, [address]))
 
 
 def answers_are_cut_and_cached_as_the_page_says(server: Server) -> None:

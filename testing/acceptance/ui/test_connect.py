@@ -188,10 +188,10 @@ def test_entry_is_created_edited_after_a_conflict_and_deleted(tab, shop):
 
 
 def test_entry_without_effect_says_so(tab, shop):
-    shop.api("config", {"Kind": "ingress-gateway", "Name": "door"})
-    tab.open("connect/config?kind=ingress-gateway")
+    shop.api("config", {"Kind": "tcp-route", "Name": "door"})
+    tab.open("connect/config?kind=tcp-route")
     tab.follow("door")
-    expect(tab.main.locator(".notice")).to_contain_text("does not configure gateways")
+    expect(tab.main.locator(".notice")).to_contain_text("does not serve the API gateway")
 
 
 def test_graph_draws_who_may_call_whom(tab, shop):
