@@ -12,6 +12,7 @@ import datacenters
 import gateways
 import guides
 import intentions
+import neighbours
 import ports
 import routing
 import scheduler
@@ -59,6 +60,7 @@ if __name__ == "__main__":
         alone = [*ports.TESTS, intentions.the_same_holds_when_the_default_allows]
         slow = comparison.TESTS + continuity.LONG_TESTS + guides.LONG_TESTS + scheduler.LONG_TESTS
         verdicts += run_each(chosen(*alone, *if_long(slow)))
+        verdicts += run_on(networked(), chosen(*if_long(neighbours.LONG_TESTS)))
     networked_tests = gateways.TESTS + transparent.TESTS + if_long(gateways.LONG_TESTS + transparent.LONG_TESTS)
     verdicts += run_on(networked(), chosen(*networked_tests))
     if tests := chosen(*if_long(datacenters.LONG_TESTS)):

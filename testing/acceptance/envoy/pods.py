@@ -93,14 +93,14 @@ class NetworkedStage(Stage):
     def gateway_token(self, *writable):
         return self.token_with(READS + "".join(f'service "{name}" {{ policy = "write" }}\n' for name in writable))
 
-    def gateway(self, kind, name, token):
+    def gateway(self, kind, name, token, **options):
         """Starts a gateway that is healthy immediately."""
         envoy = Envoy(name, free_port(), free_port(), {})
         service = {"Kind": f"{kind}-gateway", "Name": name, "Address": HOST, "Port": envoy.port}
         service["Check"] = {"CheckID": f"{name}-up", "TTL": "1h", "Status": "passing"}
         # Consul's agent reads a proxy's data with the token that registered it.
         call(self.agent.http_port, "agent/service/register", service, token)
-        return self.launch(envoy, token, f"-grpc-addr={LOOPBACK}:{self.grpc_port}", f"-gateway={kind}", f"-service={name}")
+        return self.launch(envoy, token, f"-grpc-addr={LOOPBACK}:{self.grpc_port}", f"-gateway={kind}", f"-service={name}", **options)
 
     def registering_gateway(self, kind, name, token, *flags):
         """Starts a gateway that registers itself. Its check takes up to 20 s to pass."""
