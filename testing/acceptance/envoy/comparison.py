@@ -12,6 +12,7 @@ from server import free_port
 from stage import becomes, dump, staged
 
 CLUSTER_FIELDS = ["type", "connect_timeout", "circuit_breakers", "outlier_detection", "lb_policy", "ring_hash_lb_config"]
+SHARED_LIMITS = {"thresholds": [dict.fromkeys(["max_connections", "max_pending_requests", "max_requests"], 100_000)]}
 # How many lines `all_facts` has once Consul's agent is done.
 GATEWAY_FACTS = 38
 # What Consul sends, and what Quorate sends instead. Nothing stands for the whole line.
@@ -99,7 +100,9 @@ def facts(envoy):
             target = last.get("cluster") or last.get("rds", {}).get("route_config_name") or last.get("route_config", {}).get("name")
             yield f"{it['name']} with {chain.get('filter_chain_match')}, TLS {'transport_socket' in chain}: {last['stat_prefix']} to {target}"
     for it in dump(envoy, "dynamic_active_clusters"):
-        yield f"cluster {it['cluster']['name']} {settings(it['cluster'])}"
+        # Consul leaves the clusters that all callers share at Envoy's limit of 1,024 connections.
+        cluster = {field: value for field, value in it["cluster"].items() if value != SHARED_LIMITS}
+        yield f"cluster {cluster['name']} {settings(cluster)}"
     for it in dump(envoy, "dynamic_route_configs"):
         yield from (f"routes {it['route_config']['name']} {host}" for host in it["route_config"].get("virtual_hosts", []))
 
