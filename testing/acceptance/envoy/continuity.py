@@ -3,9 +3,10 @@
 import contextlib
 import threading
 
-from applications import connect, echoes, is_open, name_at, request
+from applications import LOOPBACK, connect, echoes, is_open, name_at, request
 from lib.checks import same
 from lib.sidecars import until
+from server import free_port
 from stage import becomes, staged
 
 
@@ -77,5 +78,21 @@ def the_death_of_the_leader_cuts_nothing():
         stage.start()
 
 
+def a_proxy_that_is_registered_again_keeps_its_listeners():
+    with staged(place="client") as stage:
+        server = stage.service("again", "http")
+        stage.intend("visitor", "again")
+        visitor = stage.identity("visitor")
+        becomes("it answers", lambda: name_at(server.port, tls=visitor), "again")
+        before, application = server.statistics(), stage.api("agent/service/again")["Port"]
+        stage.api("agent/service/deregister/again", {})
+        # The exposed path shows when Envoy has the new registration.
+        exposed = {"Path": "/", "ListenerPort": free_port(), "LocalPathPort": application}
+        sidecar = {"Port": server.port, "Proxy": {"Expose": {"Paths": [exposed]}}}
+        stage.api("agent/service/register", {"Name": "again", "Address": LOOPBACK, "Port": application, "Connect": {"SidecarService": sidecar}})
+        becomes("the path is open", lambda: name_at(exposed["ListenerPort"]), "again")
+        same(server.statistics()["listener_manager.listener_modified"], before["listener_manager.listener_modified"])
+
+
 TESTS = [a_new_root_and_a_restart_cut_nothing]
-LONG_TESTS = [the_death_of_the_leader_cuts_nothing]
+LONG_TESTS = [the_death_of_the_leader_cuts_nothing, a_proxy_that_is_registered_again_keeps_its_listeners]

@@ -7,7 +7,7 @@ from applications import name_or_closed
 from lib.checks import call, same
 from lib.sidecars import until
 from pods import HOST, NetworkedStage, networked
-from server import free_port
+from server import CONSUL_AGENTS, free_port
 from stage import Envoy, becomes
 
 SETTINGS = 'connect { enabled = true } primary_datacenter = "dc1"'
@@ -98,4 +98,33 @@ def a_terminating_gateway_is_reached_from_the_other_datacenter(datacenters):
         envoy.is_content()
 
 
-LONG_TESTS = [each_mode_takes_its_own_way, a_service_fails_over_through_gateways, a_terminating_gateway_is_reached_from_the_other_datacenter]
+def a_service_fails_over_from_a_datacenter_that_is_cut_off(datacenters):
+    """This one leaves the far datacenter dead."""
+    near, far = datacenters
+    near.service("till", "http", instance="till-near")
+    remote = far.service("till", "http", instance="till-far")
+    near.stage.write("service-resolver", "till", Failover={"*": {"Datacenters": ["dc1"]}})
+    client = near.service("cashier", upstreams=[{"DestinationName": "till", "Datacenter": "dc2", "MeshGateway": {"Mode": "local"}}])
+
+    def names():
+        return {name_or_closed(client.upstreams["till"]) for _ in range(5)}
+
+    becomes("the far one answers", names, {"till-far"})
+    far.stage.api("agent/service/maintenance/bridge?enable=true", {})
+    becomes("it fails over when the far gateways are critical", names, {"till-near"})
+    far.stage.api("agent/service/maintenance/bridge?enable=false", {})
+    becomes("it comes back", names, {"till-far"})
+    far.stage.agent.kill()
+    for envoy in [remote, far.gateway]:
+        envoy.process.end()
+    becomes("it fails over when nobody is left to say so", names, {"till-near"})
+
+
+LONG_TESTS = [
+    each_mode_takes_its_own_way,
+    a_service_fails_over_through_gateways,
+    a_terminating_gateway_is_reached_from_the_other_datacenter,
+]
+# Consul's agents don't fail over then.
+if not CONSUL_AGENTS:
+    LONG_TESTS.append(a_service_fails_over_from_a_datacenter_that_is_cut_off)
