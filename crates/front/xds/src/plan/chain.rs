@@ -32,6 +32,10 @@ impl Chain {
         own.any(|(_, target)| target["TransparentProxy"].has("DialedDirectly"))
     }
 
+    pub(super) fn service(&self) -> &str {
+        self.0.text("ServiceName")
+    }
+
     /// How statistics name its service.
     pub(super) fn label(&self) -> String {
         format!("{}.default.default.{}", self.0.text("ServiceName"), self.0.text("Datacenter"))

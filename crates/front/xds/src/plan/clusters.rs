@@ -52,6 +52,18 @@ pub(super) fn shared(mut cluster: Value) -> Value {
     cluster
 }
 
+/// Lets Envoy eject all endpoints of a cluster, but only for failed connections. When a datacenter dies, nobody is left to
+/// say so. The endpoints are gateways, so the application's errors say nothing about them.
+pub(super) fn ejecting_unreachable(mut cluster: Value) -> Value {
+    let detection = &mut cluster["outlier_detection"];
+    detection["max_ejection_percent"] = 100.into();
+    detection["split_external_local_origin_errors"] = true.into();
+    for field in ["enforcing_consecutive_5xx", "enforcing_consecutive_gateway_failure", "enforcing_success_rate"] {
+        detection[field] = 0.into();
+    }
+    cluster
+}
+
 /// A cluster that sends traffic to the first of its members that has a healthy endpoint.
 pub(super) fn aggregate(name: &str, members: Vec<String>) -> Value {
     let kind =

@@ -70,6 +70,8 @@ struct Planner<'a> {
     is_guessing: bool,
     /// How many inputs were unavailable so far.
     missing: usize,
+    /// Why each cluster of an upstream has its name.
+    claims: BTreeMap<String, upstreams::Claim>,
 }
 
 /// A user's JSON that can't be read. Ours doesn't stand in for it, since theirs may be what protects the service.
@@ -199,7 +201,14 @@ fn sidecar(planner: &mut Planner<'_>, proxy: &Proxy<'_>, checks: &[ExposedCheck]
 
 impl<'a> Planner<'a> {
     fn new(source: &'a mut dyn Source) -> Self {
-        Self { source, plan: Plan::default(), is_pending: false, is_guessing: false, missing: 0 }
+        Self {
+            source,
+            plan: Plan::default(),
+            is_pending: false,
+            is_guessing: false,
+            missing: 0,
+            claims: BTreeMap::new(),
+        }
     }
 
     /// Reads an input. Planning goes on without it, so that all inputs are asked for at the same time.

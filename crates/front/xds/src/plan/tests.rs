@@ -227,3 +227,35 @@ fn a_route_that_envoy_would_reject_is_left_out_alone() {
     assert_eq!(route["route"]["timeout"], "3153600000.000000000s");
     assert_eq!(plan.problems.len(), 2);
 }
+
+#[test]
+fn a_route_to_a_neighbour_does_not_change_its_cluster() {
+    let upstream = |name, limit| json!({"DestinationName": name, "Config": {"limits": {"max_connections": limit}}});
+    let proxy = json!({"DestinationServiceName": "web", "Upstreams": [upstream("blog", 1), upstream("shop", 9), upstream("zoo", 2)]});
+    let plan = plan_of("connect-proxy", &proxy, |input| {
+        let Input::Config(ConfigQuery::Chain { service, .. }) = input else { return None };
+        let targets = json!({"t": {"Name": "shop", "Service": "shop"}});
+        let nodes = json!({"r": {"Resolver": {"Target": "t"}}});
+        found(json!({"Chain": {"ServiceName": service, "StartNode": "r", "Nodes": nodes, "Targets": targets}}))
+    });
+    assert_eq!(
+        plan.drafts[&(Kind::Cluster, "shop".into())].json["circuit_breakers"]["thresholds"][0]["max_connections"],
+        9
+    );
+    assert_eq!(plan.assignments.len(), 1);
+}
+
+#[test]
+fn only_a_far_target_with_another_after_it_can_be_ejected_altogether() {
+    let plan = plan(json!({}), |input| {
+        let Input::Config(ConfigQuery::Chain { .. }) = input else { return None };
+        let target = |datacenter| json!({"Name": "db", "Datacenter": datacenter, "MeshGateway": {"Mode": "remote"}});
+        let targets = json!({"a": target("dc1"), "b": target("dc2"), "c": target("dc3")});
+        let nodes = json!({"r": {"Resolver": {"Target": "a", "Failover": {"Targets": ["b", "c"]}}}});
+        found(json!({"Chain": {"StartNode": "r", "Nodes": nodes, "Targets": targets}}))
+    });
+    let detection =
+        |number| &plan.drafts[&(Kind::Cluster, format!("failover-target~{number}~db"))].json["outlier_detection"];
+    assert_eq!([0, 1, 2].map(|number| detection(number).int("max_ejection_percent")), [0, 100, 0]);
+    assert_eq!(detection(1)["enforcing_consecutive_5xx"], 0);
+}

@@ -13,6 +13,9 @@ use super::{Planner, Proxy, clusters, intentions, routes, tcp_address};
 use crate::inputs::{Data, Input, Known};
 use crate::resources::Kind;
 
+/// How the names of the clusters in an aggregate begin, as in Consul since 1.14.
+const MEMBER_PREFIX: &str = "failover-target~";
+
 /// Where the listener of an upstream sends its traffic.
 pub(super) struct Target<'a> {
     /// The settings that may replace its listener.
@@ -136,6 +139,10 @@ fn add_cluster(
     };
     let cluster = custom.unwrap_or_else(|| ours(&chain.cluster(resolver)));
     let name = cluster.text("name").to_owned();
+    let service = chain.target(resolver).text("Service");
+    if !claim(planner, &name, Claim { is_unambiguous: !service.contains('.'), is_own: service == chain.service() }) {
+        return name;
+    }
     let targets = chain.targets(resolver);
     if targets.len() < 2 || targets.iter().all(|target| gateways_to(proxy, target).is_none()) {
         let assignment = add_secured(planner, proxy, cluster, &targets);
@@ -143,11 +150,12 @@ fn add_cluster(
         return name;
     }
     // The targets may have the same gateways, and a cluster has each address only once.
-    let members = Vec::from_iter((0..targets.len()).map(|number| format!("failover-target~{number}~{name}")));
+    let members = Vec::from_iter((0..targets.len()).map(|number| format!("{MEMBER_PREFIX}{number}~{name}")));
     for (member, target) in members.iter().zip(targets) {
-        // When a datacenter dies, nobody says so. Envoy must be free to eject every way to it.
         let mut cluster = ours(member);
-        cluster["outlier_detection"].fill("max_ejection_percent", 100.into());
+        if gateways_to(proxy, target).is_some() && members.last() != Some(member) {
+            cluster = clusters::ejecting_unreachable(cluster);
+        }
         let mut assignment = add_secured(planner, proxy, cluster, &[target]);
         assignment.has_failover = true;
         for group in
@@ -159,6 +167,32 @@ fn add_cluster(
     }
     planner.add(Kind::Cluster, clusters::aggregate(&name, members));
     name
+}
+
+/// How good a chain's claim to the name of a cluster is. Several chains may lead to one name, each with its own settings.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Claim {
+    /// The service `v1.shop` has the same name as the subset `v1` of `shop`.
+    is_unambiguous: bool,
+    /// Whether the cluster is of the chain's own service.
+    is_own: bool,
+}
+
+/// Returns whether a claim is the best so far, and then removes the cluster of any worse one. So no service can change a
+/// neighbour's cluster by routing to it.
+fn claim(planner: &mut Planner<'_>, name: &str, claim: Claim) -> bool {
+    if planner.claims.get(name).is_some_and(|best| *best >= claim) {
+        return false;
+    }
+    if planner.claims.insert(name.to_owned(), claim).is_some() {
+        let is_part = |cluster: &str| {
+            let of_member = cluster.strip_prefix(MEMBER_PREFIX).and_then(|rest| rest.split_once('~'));
+            of_member.map_or(cluster, |(_, aggregate)| aggregate) == name
+        };
+        planner.plan.drafts.retain(|(kind, cluster), _| *kind != Kind::Cluster || !is_part(cluster));
+        planner.plan.assignments.retain(|assignment| !is_part(&assignment.cluster));
+    }
+    true
 }
 
 /// Adds a cluster with mutual TLS for targets in the order of failover. Returns where its endpoints are.

@@ -114,6 +114,8 @@ impl State {
         }
         restored.migration = self.migration.take();
         restored.federate_restored();
+        // Clients may still have the addresses that were given out since the archive was made.
+        restored.virtual_ips.last = restored.virtual_ips.last.max(self.virtual_ips.last);
         // The archive may be from before virtual IPs. The restore's index covers what this touches.
         restored.assign_all_virtual_ips(&mut Effects::new(index));
         *self = restored;

@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseResult;
-use quorate_state::{Changes, FORMAT_OF_MESH, FORMAT_OF_VIRTUAL_IPS, Reach, State, Topic, VIRTUAL_IP_TAG};
+use quorate_state::{
+    Changes, Command, ConfigEntry, FORMAT_OF_MESH, FORMAT_OF_VIRTUAL_IPS, Operation, Reach, Record, RestoreStep, State,
+    Topic, VIRTUAL_IP_TAG,
+};
 
 use crate::properties::commands::SERVICES;
 use crate::properties::queries::health;
@@ -48,4 +51,22 @@ pub(crate) fn virtual_ips_are_unique_and_stable(old: &State, new: &State, what: 
         }
     }
     Ok(())
+}
+
+#[test]
+fn a_restore_gives_no_virtual_ip_to_a_different_service() {
+    let router =
+        |name: &str| ConfigEntry { kind: "service-router".into(), name: name.into(), ..ConfigEntry::default() };
+    let restore = |name| {
+        let id = uuid::Uuid::from_u128(1);
+        let records = vec![Record::Config(router(name).into())];
+        [RestoreStep::Begin(id), RestoreStep::Add { id, number: 0, records }, RestoreStep::Commit { id, steps: 1 }]
+    };
+    let start = [Operation::ActivateFormat(FORMAT_OF_VIRTUAL_IPS), Operation::SetServiceCa(Box::default())];
+    let restores = ["pay", "mail"].into_iter().flat_map(restore).map(Operation::Restore);
+    let mut state = State::new();
+    for (index, operation) in (1..).zip(start.into_iter().chain(restores)) {
+        state.apply(index, Command { now_ms: 1, operation }, &mut Changes::default());
+    }
+    assert_eq!(state.virtual_ip("mail").unwrap().address.to_string(), "240.0.0.2");
 }
