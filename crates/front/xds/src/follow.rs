@@ -15,13 +15,16 @@ use quorate_protocol::{
 };
 use quorate_state::Index;
 use serde_json::Value;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::inputs::{self, Addresses, Data, Input, Instances, Known, Selection, Source};
 
 /// How many inputs one plan, or its endpoints, may have. A gateway has several for each of its services.
 const INPUTS_MAX: usize = 16_384;
+/// How many blocking queries all streams of a client agent may have. They share the 8,192 calls of its connection to a
+/// server with the agent's own registrations, DNS and HTTP.
+const QUERIES_OF_CLIENT_MAX: usize = 6_144;
 /// How many queries about config entries may be on their way without waiting for a change. A gateway that starts has
 /// thousands, which must not queue ahead of everybody else's on the servers.
 const FIRST_READS_MAX: usize = 16;
@@ -43,6 +46,7 @@ pub(crate) struct Followed {
     host: Host,
     table: Mutex<HashMap<Key, watch::Sender<Known>>>,
     first_reads: Semaphore,
+    queries: Semaphore,
 }
 
 /// The inputs of one stream.
@@ -97,7 +101,8 @@ impl Subscriptions {
 
 impl Followed {
     pub(crate) fn new(node: Handle, host: Host) -> Arc<Self> {
-        Arc::new(Self { node, host, table: Mutex::default(), first_reads: Semaphore::new(FIRST_READS_MAX) })
+        let queries = Semaphore::new(if node.is_server() { Semaphore::MAX_PERMITS } else { QUERIES_OF_CLIENT_MAX });
+        Arc::new(Self { node, host, table: Mutex::default(), first_reads: Semaphore::new(FIRST_READS_MAX), queries })
     }
 
     fn subscribe(self: &Arc<Self>, key: Key) -> watch::Receiver<Known> {
@@ -126,6 +131,8 @@ impl Followed {
     }
 
     async fn follow(&self, (caller, input): &Key, known: &watch::Sender<Known>) {
+        // Certificates wait in the agent.
+        let _permit = if matches!(input, Input::Roots | Input::Leaf(..)) { None } else { self.admit(known).await };
         let mut seen = None;
         let mut retry = RETRY_MIN;
         loop {
@@ -153,6 +160,16 @@ impl Followed {
             };
             sleep_until(began + pause).await;
         }
+    }
+
+    /// Waits until there is room for one more query. Meanwhile its input is unavailable.
+    async fn admit(&self, known: &watch::Sender<Known>) -> Option<SemaphorePermit<'_>> {
+        if let Ok(permit) = self.queries.try_acquire() {
+            return Some(permit);
+        }
+        let reason = format!("the proxies of a client agent may depend on at most {QUERIES_OF_CLIENT_MAX} queries");
+        known.send_replace(Known::Unavailable(reason));
+        self.queries.acquire().await.ok()
     }
 
     /// Consul's servers before 1.10 refuse the kind `mesh`, with an error like any other.
