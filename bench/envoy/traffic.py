@@ -81,10 +81,6 @@ class Scene:
         before = set().union(*map(serials, self.envoys))
         self.stage.rotate("ec", 384)
         # Envoy lists an old certificate for as long as a connection uses it.
-        # Consul spreads the renewals over 30 s, which is longer than `becomes` waits.
-        spread_ends = time.monotonic() + 30
-        while time.monotonic() < spread_ends and any(serials(it) <= before for it in self.envoys):
-            time.sleep(0.5)
         becomes("all have new certificates", lambda: [it.id for it in self.envoys if serials(it) <= before], [])
 
     def kill_leader(self) -> None:

@@ -10,7 +10,7 @@ from typing import Any
 from lib.wire import Connection
 
 # A multiple of what anything takes, even on a busy machine.
-SECONDS_MAX = 25
+SECONDS_MAX = 60
 
 
 def same(found: object, expected: object) -> None:
