@@ -38,7 +38,7 @@ pub(crate) fn upstreams(state: &State, context: &Context<'_>, service: &str) -> 
     let services = state.virtual_ips().filter(|it| is_wanted(&it.service) && !state.is_destination(&it.service));
     let destinations = state.config_entries_of(Kind::ServiceDefaults.word());
     let destinations = destinations.filter(|entry| entry.links.is_destination && is_wanted(&entry.name));
-    // Otherwise whoever may write any service could cut off any outside address.
+    // Otherwise a token for any service could cut off any outside address.
     let mut destinations = Vec::from_iter(destinations.filter(|it| !state.gateways(Reach::Mesh, &it.name).is_empty()));
     // Of two with the same address, the first counts.
     destinations.sort_by_key(|entry| !state.is_named_by_terminating_gateway(&entry.name));

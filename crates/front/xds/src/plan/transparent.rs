@@ -151,7 +151,7 @@ impl Outbound<'_> {
         let destination = &defaults["Service"]["Destination"];
         let settings = self.settings_of(name);
         let settings = Settings(&settings["Config"]);
-        // Not its sidecars: whoever may write the service could then take the traffic for any address.
+        // Not its sidecars, or a token for that service could take the traffic for any address.
         let gateways = Input::Instances(Selection {
             reach: Reach::Mesh,
             datacenter: proxy.site.datacenter.clone(),
