@@ -218,6 +218,17 @@ async fn an_old_root_outlasts_what_it_signed_and_an_expired_certificate_is_repla
 }
 
 #[tokio::test(start_paused = true)]
+async fn all_servers_accept_the_first_certificate_of_a_new_root() {
+    let closed = Closed::start(|_| {}).await;
+    for number in 1..quorate_state::ROOTS_MAX {
+        let files = IssuedFiles(format!("/root-{number}").into());
+        Enrolment { files, ..closed.enrolment(1) }.begin(&Caller::anonymous()).await.unwrap();
+        assert!(closed.is_accepted().await, "root {number}");
+        closed.roots(CaRequest::Rotate).await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_number_of_roots_is_bounded() {
     let closed = Closed::start(|_| {}).await;
     closed.enrolment(1).begin(&Caller::anonymous()).await.unwrap();

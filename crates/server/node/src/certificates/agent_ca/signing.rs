@@ -13,6 +13,7 @@ use quorate_protocol::{Applicant, CaRequest, Consistency, Grant, Refusal, Reply}
 use quorate_state::{
     AclEntry, AclOperation, BuiltInCa, Grants, NodeIdentity, Operation, Response, Root, Secret, Token,
 };
+use tokio::time::sleep;
 use tracing::info;
 
 use super::{Ca, Issuing, Newcomer};
@@ -76,6 +77,7 @@ impl Ca {
             return Ok(grant);
         }
         let ca = self.signing_ca(signer).await?;
+        self.until_followers_trust(signer, &ca).await;
         let serial = self.local.host.random.uuid();
         let valid = self.validity(issuing, issuing.lifetime);
         let node = &applicant.names.node;
@@ -153,6 +155,16 @@ impl Ca {
             Some(ca) if ca.roots.first().is_some_and(is_usable) => Ok(ca),
             old => self.rotate(signer, old).await,
         }
+    }
+
+    /// Waits while the root is so new that followers would refuse what it signs. They may learn of it only with the next
+    /// heartbeat.
+    async fn until_followers_trust(&self, Signer { leader, issuing }: Signer<'_>, ca: &BuiltInCa) {
+        let Some(root) = ca.roots.first() else { return };
+        let left = Duration::from_millis(root.trusted_until_ms.saturating_sub(self.local.host.wall.now_ms()));
+        let age = issuing.root_lifetime.saturating_sub(left);
+        // That is at least two heartbeats.
+        sleep((leader.server.election_timeout / 2).saturating_sub(age)).await;
     }
 
     /// Replaces the root of `old`, unless a different request is faster. Returns the CA that follows.
