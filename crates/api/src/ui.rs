@@ -6,7 +6,7 @@ use serde::Serialize;
 use crate::catalog::{NodeService, TextMap};
 use crate::check::HealthCheck;
 use crate::query::Meta;
-use crate::wire::is_empty;
+use crate::wire::{is_empty, is_zero};
 
 /// A list that is always empty, because there is no mesh.
 pub type NoEntries = [(); 0];
@@ -37,7 +37,7 @@ pub struct NodeInfo<'a> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "PascalCase")]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-pub struct ServiceSummary<'a> {
+pub struct ServiceSummary<'a, Gateway = GatewayConfig> {
     /// The kind of service; left out for a typical one.
     #[serde(skip_serializing_if = "is_empty")]
     pub kind: &'a str,
@@ -60,7 +60,7 @@ pub struct ServiceSummary<'a> {
     /// The number of such checks that are critical.
     pub checks_critical: usize,
     /// What it does as a gateway.
-    pub gateway_config: GatewayConfig,
+    pub gateway_config: Gateway,
     /// Whether it has proxies, and all of them are transparent.
     pub transparent_proxy: bool,
     /// Whether it speaks the mesh's protocol itself.
@@ -71,10 +71,20 @@ pub struct ServiceSummary<'a> {
     pub connected_with_gateway: bool,
 }
 
-/// Always empty, since there are no gateways.
+/// Always empty. [`GatewayLinks`] has what is known of a gateway.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct GatewayConfig {}
+
+/// What a service does as a gateway; empty if it is none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "PascalCase")]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct GatewayLinks {
+    /// The number of its links to services; left out if it has none.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub associated_service_count: usize,
+}
 
 /// How healthy the catalog is. Its lists are `null` if they are empty.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

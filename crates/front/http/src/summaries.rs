@@ -41,7 +41,10 @@ pub(crate) fn node(entries: &NodeEntries) -> Option<ui::NodeInfo<'_>> {
 }
 
 /// A service, summed up.
-pub(crate) fn service<'a>(service: &'a ServiceSummary, datacenter: &'a str) -> ui::ServiceSummary<'a> {
+pub(crate) fn service<'a>(
+    service: &'a ServiceSummary,
+    datacenter: &'a str,
+) -> ui::ServiceSummary<'a, ui::GatewayLinks> {
     ui::ServiceSummary {
         kind: &service.kind,
         name: &service.name,
@@ -53,11 +56,11 @@ pub(crate) fn service<'a>(service: &'a ServiceSummary, datacenter: &'a str) -> u
         checks_passing: service.checks.passing,
         checks_warning: service.checks.warning,
         checks_critical: service.checks.critical,
-        gateway_config: ui::GatewayConfig {},
+        gateway_config: ui::GatewayLinks { associated_service_count: service.links },
         transparent_proxy: service.proxies > 0 && service.transparent_proxies == service.proxies,
         connect_native: service.is_native,
         connected_with_proxy: service.proxies > 0,
-        connected_with_gateway: false,
+        connected_with_gateway: service.has_gateway,
     }
 }
 

@@ -57,9 +57,23 @@ pub(crate) fn topics(state: &State, gateway: &str) -> Vec<Topic> {
     topics
 }
 
-/// The links of a gateway as the API shows them, by service and port. A service that is named keeps its own settings,
-/// even if a wildcard includes it too.
+/// The links of a gateway as the API shows them.
 pub(crate) fn services(state: &State, gateway: &str) -> Result<Vec<Value>, String> {
+    links(state, gateway, |entry, listener, service, name| link(state, entry, listener, service, name))
+}
+
+/// The service of each link of a gateway. It has none if there are too many.
+pub fn linked_services(state: &State, gateway: &str) -> Vec<String> {
+    links(state, gateway, |_, _, _, name| name.to_owned()).unwrap_or_default()
+}
+
+/// The links of a gateway, by service and port. A service that is named keeps its own settings, even if a wildcard
+/// includes it too. `link` gets the entry, the listener, the service's part of that, and its name.
+fn links<T>(
+    state: &State,
+    gateway: &str,
+    link: impl Fn(&ConfigEntry, &Value, &Value, &str) -> T,
+) -> Result<Vec<T>, String> {
     let Some((reach, entry)) = entry(state, gateway) else { return Ok(Vec::new()) };
     let tree = tree::stored(&entry.body);
     let mut wildcard = None;
@@ -69,12 +83,12 @@ pub(crate) fn services(state: &State, gateway: &str) -> Result<Vec<Value>, Strin
             let place = |name: &str| (fold(name).into_owned(), listener.int("Port"));
             let name = service.text("Name");
             if name != WILDCARD {
-                links.insert(place(name), link(state, entry, listener, service, name));
+                links.insert(place(name), link(entry, listener, service, name));
                 continue;
             }
             let by_protocol = wildcard.get_or_insert_with(|| in_wildcard(state, reach));
             for name in by_protocol.get(listener.text("Protocol")).into_iter().flatten() {
-                links.entry(place(name)).or_insert_with(|| link(state, entry, listener, service, name));
+                links.entry(place(name)).or_insert_with(|| link(entry, listener, service, name));
             }
             ensure!(links.len() <= LINKS_MAX, "the gateway {gateway:?} has more than {LINKS_MAX} links to services");
         }

@@ -44,7 +44,7 @@ pub use chain::chain_options;
 pub use context::{Context, Error, Need};
 pub use defaults::{merge_defaults, resolve_defaults};
 pub use entry::{ENTRY_BYTES_MAX, Entry, is_http};
-pub use gateways::{check_host_names, check_is_no_server, host_names, stored_entry, subset_filter};
+pub use gateways::{check_host_names, check_is_no_server, host_names, linked_services, stored_entry, subset_filter};
 pub use intentions::http::{Comparison, Condition, HttpRequest, Test};
 pub use intentions::{Decision, Identity, Intention, IntentionId, Rules, Verdict};
 pub use kinds::Kind;

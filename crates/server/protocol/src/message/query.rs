@@ -101,7 +101,7 @@ wire_struct!(ServiceSummary {
     is_native,
     proxies,
     transparent_proxies,
-});
+} hint links since 15 hint has_gateway since 15);
 wire_struct!(Overview { nodes, services, checks });
 wire_struct!(Usage { nodes, services, instances, typical_instances, native_instances, kinds });
 wire_struct!(Tally { passing, warning, critical });

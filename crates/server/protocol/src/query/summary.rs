@@ -65,6 +65,10 @@ pub struct ServiceSummary {
     pub proxies: usize,
     /// How many of them are transparent.
     pub transparent_proxies: usize,
+    /// How many links to services it has as a gateway.
+    pub links: usize,
+    /// Whether it has instances, and a gateway with instances leads to it.
+    pub has_gateway: bool,
 }
 
 /// How healthy the catalog is. A node or an instance is as healthy as the worst of its own checks.
@@ -133,7 +137,8 @@ impl SummaryQuery {
     /// The topics that the answer depends on.
     pub(super) fn topics(&self) -> Vec<Topic> {
         match self {
-            Self::Nodes(_) | Self::Services(_) | Self::Overview => vec![Topic::Nodes, Topic::Instances, Topic::Checks],
+            Self::Services(_) => vec![Topic::Nodes, Topic::Instances, Topic::Checks, Topic::Config],
+            Self::Nodes(_) | Self::Overview => vec![Topic::Nodes, Topic::Instances, Topic::Checks],
             Self::Node(name) => vec![Topic::node(name), Topic::node_checks(name)],
             Self::Usage => vec![Topic::Nodes, Topic::Instances],
             Self::Links(_) | Self::Federation => Vec::new(),

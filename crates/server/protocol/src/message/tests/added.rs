@@ -177,6 +177,7 @@ fn summaries() -> [(&'static str, Summary); 5] {
         is_native: true,
         proxies: 5,
         transparent_proxies: 4,
+        ..ServiceSummary::default()
     };
     let overview =
         Overview { nodes: tally, services: [("web".into(), tally)].into(), checks: [("disk".into(), tally)].into() };

@@ -59,7 +59,7 @@ impl Summarizer<'_> {
         rows.retain(|row| changed.contains(&*fold(&row.name)));
         rows.extend(before.iter().filter(|row| !changed.contains(&*fold(&row.name))).cloned());
         rows.sort_by(|one, other| one.name.cmp(&other.name));
-        Ok(Some(Answer::Summary(Summary::Services(rows))))
+        Ok(Some(Answer::Summary(Summary::Services(self.with_gateways(rows)))))
     }
 
     fn update_checks(&mut self, before: &[Arc<Check>], since: Index) -> Result<Option<Answer>, TooCostly> {

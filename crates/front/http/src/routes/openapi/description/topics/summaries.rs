@@ -1,6 +1,8 @@
 //! The summaries that web UIs show.
 
-use quorate_api::ui::{CatalogOverview, FederationState, FederationStateAnswer, NodeInfo, ServiceSummary, Topology};
+use quorate_api::ui::{
+    CatalogOverview, FederationState, FederationStateAnswer, GatewayLinks, NodeInfo, ServiceSummary, Topology,
+};
 
 use super::catalog::SEES_INSTANCES;
 use super::prelude::*;
@@ -14,7 +16,7 @@ pub(super) fn topic() -> Topic {
         get("/v1/internal/ui/services", "summarize_services", "Sum up all services")
             .needs(SEES_INSTANCES)
             .filter("an instance, as `/v1/health/service/{service}` lists it")
-            .answers(list(answer::<ServiceSummary>()), "The services."),
+            .answers(list(answer::<ServiceSummary<GatewayLinks>>()), "The services."),
         get("/v1/internal/ui/nodes", "summarize_nodes", "List nodes with everything on them")
             .needs(SEES_INSTANCES)
             .filter("an element of the answer")
