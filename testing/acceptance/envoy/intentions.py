@@ -159,6 +159,13 @@ def a_denial_applies_although_the_listener_is_rejected(stage):
     until("it is denied", lambda: not is_open(envoy.port, guest))
 
 
+def a_name_in_the_wrong_case_is_explained(stage):
+    stage.add("shop")
+    stage.add("buyer", upstreams=["Shop"])
+    until("it says so", lambda: 'the mesh knows it as "shop"' in stage.command("explain", "connection", "buyer", "Shop")[1])
+    assert "case must match" not in stage.command("explain", "connection", "buyer", "shop")[1]
+
+
 def the_same_holds_when_the_default_allows():
     with staged(SETTINGS + '\ndefault_intention_policy = "allow"') as stage:
         random_intentions_are_decided_alike(stage, "allow")
@@ -169,4 +176,5 @@ TESTS = [
     known_holes_are_closed,
     an_impostor_gets_no_traffic,
     a_denial_applies_although_the_listener_is_rejected,
+    a_name_in_the_wrong_case_is_explained,
 ]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_filter::Budget;
 use quorate_mesh::{ConfigQuery, HttpRequest, Outcome as Answer, Rules, Tree as _, Verdict, subset_filter};
 use quorate_protocol::{Access, Consistency, FilterText, HealthQuery, Instance, Query, Resource, calls};
-use quorate_state::{CheckStatus, INGRESS_GATEWAY, TERMINATING_GATEWAY};
+use quorate_state::{CheckStatus, INGRESS_GATEWAY, TERMINATING_GATEWAY, fold};
 use serde_json::{Value, json};
 
 use super::envoys;
@@ -150,6 +150,7 @@ impl Explanation<'_> {
             let worst = if target["Subset"].has("OnlyPassing") { CheckStatus::Passing } else { CheckStatus::Warning };
             match self.instances(service, target.text("Datacenter"), target["Subset"].text("Filter")).await {
                 Ok(all) => {
+                    self.spelling(service, &all).await;
                     let count = all.iter().filter(|it| it.checks.iter().all(|check| check.status <= worst)).count();
                     self.note(format!("{id}: {count} of {} instances in the mesh are healthy.", all.len()));
                     healthy.extend((count > 0).then_some(id.as_str()));
@@ -171,6 +172,26 @@ impl Explanation<'_> {
             }
         }
         Ok(services)
+    }
+
+    /// The catalog ignores the case of a name, but certificates and gateways don't.
+    async fn spelling(&mut self, service: &str, instances: &[Instance]) {
+        let mut names = BTreeSet::new();
+        let mut gateways = BTreeSet::new();
+        for Instance { service: instance, .. } in instances {
+            match instance.proxy_destination() {
+                _ if instance.kind == TERMINATING_GATEWAY => gateways.insert(&instance.name),
+                Some(destination) => names.insert(destination.to_owned()),
+                None => names.insert(instance.name.clone()),
+            };
+        }
+        for gateway in gateways.into_iter().take(TARGETS_MAX) {
+            let links = self.config(ConfigQuery::GatewayServices(gateway.clone())).await.unwrap_or_default();
+            names.extend(links.as_array().into_iter().flatten().map(|link| link["Service"].text("Name").to_owned()));
+        }
+        for name in names.iter().filter(|name| *name != service && fold(name) == fold(service)) {
+            self.problem(format!("{service:?} is called, but the mesh knows it as {name:?}. The case must match."));
+        }
     }
 
     async fn intentions(&mut self, service: &str, request: Option<&HttpRequest>) -> Result<(), Refused> {
