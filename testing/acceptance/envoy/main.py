@@ -16,6 +16,7 @@ import neighbours
 import ports
 import routing
 import scheduler
+import sharing
 import streams
 import transparent
 from lib import network, reference, tools
@@ -57,7 +58,7 @@ if __name__ == "__main__":
     # These use routes and commands that only Quorate has.
     if not (IS_CONSUL or CONSUL_AGENTS):
         verdicts += run_on(staged(), chosen(*routing.TESTS, *intentions.TESTS, *streams.TESTS, *continuity.TESTS))
-        alone = [*ports.TESTS, intentions.the_same_holds_when_the_default_allows]
+        alone = [*ports.TESTS, *sharing.TESTS, intentions.the_same_holds_when_the_default_allows]
         slow = comparison.TESTS + continuity.LONG_TESTS + guides.LONG_TESTS + scheduler.LONG_TESTS
         verdicts += run_each(chosen(*alone, *if_long(slow)))
         verdicts += run_on(networked(), chosen(*if_long(neighbours.LONG_TESTS)))

@@ -26,6 +26,8 @@ pub(crate) struct TooManyNames;
 pub(crate) struct Delta {
     kinds: ByKind<Subscription>,
     responses: u64,
+    /// The edition of the offers, while only endpoints can become due in it. No other kind depends on those.
+    settled: Option<u64>,
 }
 
 #[derive(Default)]
@@ -53,6 +55,7 @@ fn is_wildcard(kind: Kind) -> bool {
 
 impl Delta {
     pub(crate) fn handle(&mut self, kind: Kind, request: DeltaRequest) -> Result<(), TooManyNames> {
+        self.settled.take_if(|_| kind != Kind::Endpoints);
         let own = &mut self.kinds[kind];
         if let Some((_, content)) = own.pending.take_if(|(nonce, _)| request.nonce.parse() == Ok(*nonce)) {
             match request.error {
@@ -84,7 +87,12 @@ impl Delta {
 
     /// The next response, if any can be sent now.
     pub(crate) fn poll(&mut self, offers: &Offers) -> Option<DeltaResponse> {
-        Kind::ALL.into_iter().find_map(|kind| self.poll_kind(kind, offers))
+        if self.settled == Some(offers.edition) {
+            return self.poll_kind(Kind::Endpoints, offers);
+        }
+        let response = Kind::ALL.into_iter().find_map(|kind| self.poll_kind(kind, offers));
+        self.settled = response.is_none().then_some(offers.edition);
+        response
     }
 
     fn poll_kind(&mut self, kind: Kind, offers: &Offers) -> Option<DeltaResponse> {
@@ -153,6 +161,7 @@ impl Delta {
 
     /// Offers the rejected listeners once more.
     pub(crate) fn retry_listeners(&mut self) {
+        self.settled = None;
         let own = &mut self.kinds[Kind::Listener];
         own.retried = own.rejected.keys().copied().collect();
     }

@@ -107,6 +107,8 @@ pub(crate) struct Offer {
 #[derive(Default)]
 pub(crate) struct Offers {
     pub(crate) by_kind: ByKind<BTreeMap<String, Offer>>,
+    /// Changes when anything but the endpoints does.
+    pub(crate) edition: u64,
     /// Whether resources may be missing, so that the client's must not be removed.
     pub(crate) is_partial: bool,
 }

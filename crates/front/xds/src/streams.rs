@@ -11,14 +11,14 @@ use quorate_agent::{Agent, EnvoyStatus};
 use quorate_base::panics::OrAbort as _;
 use quorate_grpc::Code;
 use quorate_node::Handle;
-use quorate_protocol::{Access, Caller, Resource};
+use quorate_protocol::{Access, Caller, Permissions, Resource};
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, warn};
 
 use self::feed::Feed;
 use crate::call::{Call, Status};
 use crate::delta::{Delta, TooManyNames};
-use crate::follow::Followed;
+use crate::follow::{Followed, Token};
 use crate::plan::{self, Registration, Site};
 use crate::resources::{Encoder, Kind};
 use crate::wire::{DeltaRequest, Node, WorldRequest};
@@ -78,13 +78,17 @@ pub(crate) async fn serve(shared: &Shared, call: &mut Call, number: u64) -> Stat
     status
 }
 
-/// The gate: does `work` only while the caller may write a service.
-async fn as_service(shared: &Shared, caller: &Caller, service: &str, work: impl Future<Output = Ended>) -> Ended {
+/// The gate: does `work` only while a token may write a service.
+async fn as_service(shared: &Shared, token: &Token, service: &str, work: impl Future<Output = Ended>) -> Ended {
     let acl = shared.node.acl();
-    acl.permissions(caller).await?.require(Resource::Service, Access::Write, service)?;
+    let check = |permissions: &Permissions| {
+        shared.followed.review(token, permissions);
+        permissions.require(Resource::Service, Access::Write, service)
+    };
+    check(&acl.permissions(&token.caller).await?)?;
     let revoked = async {
         loop {
-            match acl.permission_lost(caller, Resource::Service, Access::Write, service).await {
+            match acl.until_refused(&token.caller, Box::new(check)).await {
                 refusal if refusal.is_lasting_denial() => return refusal,
                 _ => sleep(TOKEN_RETRY).await,
             }
@@ -114,7 +118,8 @@ async fn envoy(shared: &Shared, call: &mut Call, number: u64) -> Ended {
         let reason = format!("{:?} is neither a sidecar nor an ingress, terminating or mesh gateway", proxy.service.id);
         return Err(Status::new(Code::Unimplemented, reason));
     };
-    let Err(status) = as_service(shared, &caller, &service, envoy.serve(&service, proxy)).await;
+    let token = shared.followed.token(caller);
+    let Err(status) = as_service(shared, &token, &service, envoy.serve(&token, &service, proxy)).await;
     let was_served = !envoy.status.service.is_empty();
     if was_served && matches!(status.code, Code::PermissionDenied | Code::Unauthenticated) {
         envoy.report(&[format!(
@@ -197,12 +202,12 @@ impl Envoy<'_> {
     }
 
     /// A proxy that is deregistered keeps its configuration, since it may still be draining.
-    async fn serve(&mut self, service: &str, mut proxy: Registration) -> Ended {
+    async fn serve(&mut self, token: &Token, service: &str, mut proxy: Registration) -> Ended {
         debug!(proxy = proxy.service.id, envoy = self.status.version, "an Envoy has connected");
         self.status.service = service.to_owned();
         let mut changes = self.shared.agent.changes();
         self.shared.revoked.lock().or_abort().remove(&self.status.id);
-        let mut feed = Feed::new(self.shared, &self.call.caller);
+        let mut feed = Feed::new(self.shared, token);
         let mut retry_at = Instant::now();
         let mut may_differ = true;
         loop {
@@ -276,10 +281,12 @@ async fn program(shared: &Shared, call: &mut Call) -> Ended {
     if first.names.is_empty() {
         return Err(Status::new(Code::Unimplemented, "Envoy must use DELTA_GRPC, as quorate connect envoy sets up"));
     }
-    as_service(shared, &caller, &node.cluster, serve_program(Feed::new(shared, &caller), call, &node.id, first)).await
+    let token = shared.followed.token(caller);
+    as_service(shared, &token, &node.cluster, serve_program(shared, &token, call, &node.id, first)).await
 }
 
-async fn serve_program(mut feed: Feed<'_>, call: &mut Call, id: &str, first: WorldRequest) -> Ended {
+async fn serve_program(shared: &Shared, token: &Token, call: &mut Call, id: &str, first: WorldRequest) -> Ended {
+    let mut feed = Feed::new(shared, token);
     let mut world = World::default();
     world.handle(kind_of(&first.type_url)?, first)?;
     loop {

@@ -54,6 +54,11 @@ impl Authorizer {
         self.decisions_under(resource, access, prefix.as_ref()).all(identity)
     }
 
+    /// Whether its rules give this access to every name, whatever the default policy is.
+    pub fn grants_all(&self, resource: Resource, access: Access) -> bool {
+        self.rules.table(resource).level_by_prefix(b"").is_some() && self.allows_all_under(resource, access, "")
+    }
+
     /// Whether it has this access to at least one possible name.
     pub fn allows_any(&self, resource: Resource, access: Access) -> bool {
         self.decisions_under(resource, access, b"").any(identity)

@@ -32,8 +32,14 @@ impl Envoy {
     }
 
     fn offer(&mut self, kind: Kind, name: &str, version: u128) -> &mut Offer {
+        self.offers.edition += u64::from(kind != Endpoints);
         let offer = Offer { resource: resource(version), fallback: None, is_provisional: false };
         self.offers.by_kind[kind].entry(name.into()).insert_entry(offer).into_mut()
+    }
+
+    fn withdraw(&mut self, kind: Kind) {
+        self.offers.edition += 1;
+        self.offers.by_kind[kind].clear();
     }
 
     fn subscribe(&mut self, kind: Kind, name: &str, version: &str) {
@@ -65,7 +71,7 @@ impl Envoy {
 #[test]
 fn a_cluster_comes_before_its_routes_and_goes_after_them() {
     let mut envoy = Envoy::configured();
-    envoy.offers.by_kind[Cluster].clear();
+    envoy.withdraw(Cluster);
     envoy.offer(Cluster, "b", 2);
     envoy.offer(Endpoints, "b", 2);
     envoy.offer(Routes, "r", 2);
@@ -81,7 +87,7 @@ fn a_cluster_comes_before_its_routes_and_goes_after_them() {
 #[test]
 fn a_cluster_stays_while_the_routes_that_replace_it_are_rejected() {
     let mut envoy = Envoy::configured();
-    envoy.offers.by_kind[Cluster].clear();
+    envoy.withdraw(Cluster);
     envoy.offer(Routes, "r", 2);
     assert_eq!(envoy.receive(), ["Routes r=2"]);
     envoy.answer(Routes, Some("bad"));
@@ -132,7 +138,7 @@ fn a_rejected_filter_is_replaced_by_its_fallback() {
 #[test]
 fn missing_inputs_take_nothing_away() {
     let mut envoy = Envoy::configured();
-    envoy.offers = Offers { is_partial: true, ..Offers::default() };
+    envoy.offers = Offers { edition: envoy.offers.edition + 1, is_partial: true, ..Offers::default() };
     envoy.offer(Endpoints, "a", 2).is_provisional = true;
     envoy.offer(Endpoints, "b", 3).is_provisional = true;
     envoy.subscribe(Endpoints, "b", "");
@@ -148,7 +154,7 @@ fn names_are_bounded() {
 #[test]
 fn a_rejected_listener_is_sent_again_on_request() {
     let mut envoy = Envoy::configured();
-    envoy.offers.by_kind[Routes].clear();
+    envoy.withdraw(Routes);
     envoy.offer(Listener, "l", 2);
     for error in [Some("in use"), Some("in use"), None] {
         assert_eq!(envoy.receive(), ["Listener l=2"]);

@@ -80,6 +80,12 @@ impl Assignment {
         Self { cluster: cluster.to_owned(), has_failover: groups.len() > 1, groups }
     }
 
+    /// Whether its endpoints may depend on an input.
+    pub(crate) fn may_read(&self, input: &Input) -> bool {
+        let has_gateways = |group: &Group| group.gateways.is_some() || group.second_hop.is_some();
+        self.groups.iter().any(|group| has_gateways(group) || group.instances.as_ref() == Some(input))
+    }
+
     /// `None` until the first group is known. A datacenter to fail over to may take long to answer, or never do.
     pub(crate) fn resolve(&self, source: &mut dyn Source, problems: &mut Vec<String>) -> Option<Endpoints<'_>> {
         let mut endpoints = Endpoints { assignment: self, found: Vec::new(), is_provisional: false };

@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use quorate_grpc::Code;
-use quorate_protocol::Caller;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::Shared;
 use crate::call::Status;
-use crate::follow::Subscriptions;
-use crate::inputs::Source;
+use crate::follow::{Changed, Sharing, Subscriptions, Token};
+use crate::inputs::{Input, Source};
 use crate::plan::{Assignment, Draft, Plan, denying_filter};
-use crate::resources::{Encoder, Kind, Offer, Offers};
+use crate::resources::{Kind, Offer, Offers};
 
 /// How many problems are reported for one client.
 const PROBLEMS_MAX: usize = 32;
@@ -19,12 +19,17 @@ const PROBLEMS_MAX: usize = 32;
 const WORK_WITHOUT_REST_MAX: Duration = Duration::from_millis(10);
 
 pub(super) struct Feed<'a> {
-    encoder: &'a Encoder,
+    shared: &'a Shared,
+    token: &'a Token,
+    sharing: watch::Receiver<Sharing>,
     /// The inputs of the plan, and those of its endpoints.
     settings: Subscriptions,
     instances: Subscriptions,
     needs_plan: bool,
-    needs_endpoints: bool,
+    /// Whether the last attempt at a plan lacked an input.
+    awaits_input: bool,
+    /// What has changed since the endpoints were made.
+    changed_instances: Option<Changed>,
     rests_until: Instant,
     /// `None` until there has been a plan.
     offers: Option<Offers>,
@@ -35,14 +40,19 @@ pub(super) struct Feed<'a> {
 }
 
 impl<'a> Feed<'a> {
-    pub(super) fn new(shared: &'a Shared, caller: &Caller) -> Self {
-        let subscriptions = || Subscriptions::new(shared.followed.clone(), caller.clone());
+    pub(super) fn new(shared: &'a Shared, token: &'a Token) -> Self {
+        let sharing = token.sharing();
+        let now = *sharing.borrow();
+        let subscriptions = || Subscriptions::new(shared.followed.clone(), token.caller.clone(), now);
         Self {
-            encoder: &shared.encoder,
+            shared,
+            token,
+            sharing,
             settings: subscriptions(),
             instances: subscriptions(),
             needs_plan: true,
-            needs_endpoints: false,
+            awaits_input: false,
+            changed_instances: None,
             rests_until: Instant::now(),
             offers: None,
             assignments: Vec::new(),
@@ -63,13 +73,26 @@ impl<'a> Feed<'a> {
         }
         // There is no plan while an input is pending, so making one for each answer would be in vain.
         let settings = async {
-            self.settings.answered().await;
+            if self.awaits_input {
+                self.settings.answered().await;
+            }
             self.settings.changed().await;
         };
         tokio::select! {
             () = settings => self.needs_plan = true,
-            () = self.instances.changed() => self.needs_endpoints = true,
+            changed = self.instances.changed() => self.changed_instances = Some(changed),
+            Ok(()) = self.sharing.changed() => self.subscribe_again(),
         }
+    }
+
+    /// Starts over with the queries that the token is due now. The client keeps what it has until those are answered.
+    fn subscribe_again(&mut self) {
+        let Self { sharing, settings, instances, .. } = Self::new(self.shared, self.token);
+        self.sharing = sharing;
+        self.settings = settings;
+        self.instances = instances;
+        self.needs_plan = true;
+        self.changed_instances = Some(Changed::Several);
     }
 
     /// The offers as they are now. The last plan holds until `plan` has an answer for each of its inputs. `has` says
@@ -81,7 +104,9 @@ impl<'a> Feed<'a> {
     ) -> Result<Option<&Offers>, Status> {
         let began = Instant::now();
         if std::mem::take(&mut self.needs_plan) {
-            if let Some(plan) = plan(&mut self.settings) {
+            let plan = plan(&mut self.settings);
+            self.awaits_input = plan.is_none();
+            if let Some(plan) = plan {
                 if let Some(reason) = plan.refusal {
                     return Err(Status::new(Code::FailedPrecondition, reason));
                 }
@@ -89,8 +114,15 @@ impl<'a> Feed<'a> {
             }
             self.settings.sweep();
         }
-        if std::mem::take(&mut self.needs_endpoints) {
-            self.refresh_endpoints();
+        match self.changed_instances.take() {
+            // New names of gateways bring new inputs, and a problem may have ended. Those need a full pass.
+            Some(Changed::One(input))
+                if matches!(*input, Input::Instances(_)) && self.problems.len() == self.problems_of_plan =>
+            {
+                self.update_endpoints(&input);
+            }
+            Some(_) => self.replace_endpoints(),
+            None => {}
         }
         if began.elapsed() > WORK_WITHOUT_REST_MAX {
             self.rests_until = Instant::now() + began.elapsed();
@@ -118,10 +150,11 @@ impl<'a> Feed<'a> {
                 });
             }
         }
-        let mut offers = Offers { is_partial, ..Offers::default() };
+        let edition = self.offers.as_ref().map_or(0, |old| old.edition + 1);
+        let mut offers = Offers { edition, is_partial, ..Offers::default() };
         for ((kind, name), draft) in drafts {
-            let fallback = draft.fallback.and_then(|json| self.encoder.encode(kind, json).ok());
-            let resource = self.encoder.encode(kind, draft.json).map_err(|error| {
+            let fallback = draft.fallback.and_then(|json| self.shared.encoder.encode(kind, json).ok());
+            let resource = self.shared.encoder.encode(kind, draft.json).map_err(|error| {
                 problems.push(format!("{kind:?} {name:?} is invalid: {error}"));
                 offers.is_partial = true;
             });
@@ -142,21 +175,37 @@ impl<'a> Feed<'a> {
         self.offers = Some(offers);
         self.problems_of_plan = problems.len();
         self.problems = problems;
-        self.needs_endpoints = true;
+        self.changed_instances = Some(Changed::Several);
     }
 
-    fn refresh_endpoints(&mut self) {
-        let Some(offers) = &mut self.offers else { return };
+    fn replace_endpoints(&mut self) {
         self.problems.truncate(self.problems_of_plan);
-        let offered = self.assignments.iter().filter_map(|assignment| {
+        let all = self.endpoints_where(|_| true);
+        if let Some(offers) = &mut self.offers {
+            offers.by_kind[Kind::Endpoints] = all.into_iter().collect();
+        }
+        self.instances.sweep();
+    }
+
+    fn update_endpoints(&mut self, changed: &Input) {
+        let affected = self.endpoints_where(|assignment| assignment.may_read(changed));
+        if let Some(offers) = &mut self.offers {
+            offers.by_kind[Kind::Endpoints].extend(affected);
+        }
+    }
+
+    /// The current endpoints of some assignments, by cluster.
+    fn endpoints_where(&mut self, is_wanted: impl Fn(&Assignment) -> bool) -> Vec<(String, Offer)> {
+        let Some(offers) = &self.offers else { return Vec::new() };
+        let encoder = &self.shared.encoder;
+        let offered = self.assignments.iter().filter(|assignment| is_wanted(assignment)).filter_map(|assignment| {
             let endpoints = assignment.resolve(&mut self.instances, &mut self.problems)?;
-            let resource = self.encoder.encode_once(Kind::Endpoints, endpoints.version(), || endpoints.json()).ok()?;
+            let resource = encoder.encode_once(Kind::Endpoints, endpoints.version(), || endpoints.json()).ok()?;
             // Only what the client has from an earlier stream can be better than this.
-            let before = offers.by_kind[Kind::Endpoints].get(&assignment.cluster);
-            let is_provisional = endpoints.is_provisional && before.is_none_or(|offer| offer.is_provisional);
+            let before = || offers.by_kind[Kind::Endpoints].get(&assignment.cluster);
+            let is_provisional = endpoints.is_provisional && before().is_none_or(|offer| offer.is_provisional);
             Some((assignment.cluster.clone(), Offer { resource, fallback: None, is_provisional }))
         });
-        offers.by_kind[Kind::Endpoints] = offered.collect();
-        self.instances.sweep();
+        offered.collect()
     }
 }

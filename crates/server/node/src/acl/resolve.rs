@@ -24,6 +24,8 @@ pub(super) const SHORT_RULES_BYTES_MAX: usize = 32 << 10;
 /// Permissions that are known without waiting, or the refusal of the token; `None` if finding out takes a wait.
 type Known = Option<Result<Permissions, Refusal>>;
 
+type Check<'a> = Box<dyn Fn(&Permissions) -> Result<(), Refusal> + Send + Sync + 'a>;
+
 impl Acl {
     /// The permissions of a caller, for what this agent decides itself. They may be as old as the TTL allows.
     pub fn permissions<'a>(self: &'a Arc<Self>, caller: &'a Caller) -> BoxFuture<'a, Result<Permissions, Refusal>> {
@@ -155,6 +157,11 @@ impl Acl {
         access: Access,
         name: &'a str,
     ) -> BoxFuture<'a, Refusal> {
+        self.until_refused(caller, Box::new(move |permissions| permissions.require(resource, access, name)))
+    }
+
+    /// Shows a caller's permissions to `check` whenever they may have changed, until that or the token is refused.
+    pub fn until_refused<'a>(self: &'a Arc<Self>, caller: &'a Caller, check: Check<'a>) -> BoxFuture<'a, Refusal> {
         Box::pin(async move {
             loop {
                 let permissions = match self.permissions(caller).await {
@@ -163,8 +170,7 @@ impl Acl {
                 };
                 // Watching comes first, so that a change after the second look is not missed.
                 let mut watch = self.watch_permissions(&permissions);
-                if let Err(refusal) = self.permissions(caller).await.and_then(|now| now.require(resource, access, name))
-                {
+                if let Err(refusal) = self.permissions(caller).await.and_then(|now| check(&now)) {
                     return refusal;
                 }
                 tokio::select! {

@@ -152,6 +152,14 @@ impl Permissions {
         self.allows(Resource::Service, Access::Read, name)
     }
 
+    /// Whether the caller has a token whose rules let it read all services and nodes, as a service identity does. The
+    /// default policy doesn't count, since an agent's may differ from its servers'.
+    pub fn is_granted_the_catalog(&self) -> bool {
+        let reads_all =
+            |resource| self.held.as_ref().is_some_and(|it| it.authorizer.grants_all(resource, Access::Read));
+        !self.is_anonymous() && reads_all(Resource::Service) && reads_all(Resource::Node)
+    }
+
     /// Whether the caller learns that entries were left out of its answers. One without a token doesn't.
     pub fn learns_of_hidden(&self) -> bool {
         self.caller.token().is_some()

@@ -1,0 +1,207 @@
+//! Keeps inputs current, with one blocking query for all streams that get the same answer.
+
+mod read;
+mod subscriptions;
+mod tokens;
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use quorate_base::Host;
+use quorate_base::panics::OrAbort as _;
+use quorate_node::Handle;
+use quorate_protocol::{Caller, ConfigQuery, Denial, Permissions, Refusal, Wait};
+use quorate_state::Index;
+use serde_json::Value;
+use tokio::sync::{Semaphore, SemaphorePermit, watch};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use self::read::{By, has_invalid_filter};
+pub(crate) use self::subscriptions::{Changed, Subscriptions};
+use self::tokens::{Borrowed, Tokens};
+pub(crate) use self::tokens::{Sharing, Token};
+use crate::inputs::{Data, Input, Known};
+
+/// How many blocking queries all streams of a client agent may have. They share the 8,192 calls of its connection to a
+/// server with the agent's own registrations, DNS and HTTP.
+const QUERIES_OF_CLIENT_MAX: usize = 6_144;
+/// How many queries about config entries may be on their way without waiting for a change. A gateway that starts has
+/// thousands, which must not queue ahead of everybody else's on the servers.
+const FIRST_READS_MAX: usize = 16;
+/// How long to wait for a change before asking again.
+const WAIT: Duration = Duration::from_mins(10);
+/// The least time between two queries. Changes within it are sent together.
+const PAUSE_MIN: Duration = Duration::from_millis(25);
+/// The pauses after failures grow from the first to the second.
+const RETRY_MIN: Duration = Duration::from_millis(250);
+const RETRY_MAX: Duration = Duration::from_secs(5);
+/// How often prepared queries and the list of datacenters are read, since they can't wait for a change.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+
+/// An input, and the token that it is read for. It has none if it is for all streams that share.
+type Key = (Option<Caller>, Input);
+
+/// The inputs that some stream needs.
+pub(crate) struct Followed {
+    node: Handle,
+    host: Host,
+    table: Mutex<HashMap<Key, watch::Sender<Known>>>,
+    tokens: Tokens,
+    first_reads: Semaphore,
+    queries: Semaphore,
+}
+
+impl Followed {
+    pub(crate) fn new(node: Handle, host: Host) -> Arc<Self> {
+        let queries = Semaphore::new(if node.is_server() { Semaphore::MAX_PERMITS } else { QUERIES_OF_CLIENT_MAX });
+        let first_reads = Semaphore::new(FIRST_READS_MAX);
+        Arc::new(Self { node, host, table: Mutex::default(), tokens: Tokens::default(), first_reads, queries })
+    }
+
+    /// The token of a new stream. It shares nothing until it is [reviewed](Self::review).
+    pub(crate) fn token(&self, caller: Caller) -> Arc<Token> {
+        self.tokens.add(caller)
+    }
+
+    /// Decides whether a stream shares, by its token's current permissions.
+    pub(crate) fn review(&self, token: &Token, permissions: &Permissions) {
+        // Otherwise no server has answered, and `down_policy` says nothing about the token.
+        if permissions.accessor().is_some() {
+            let shares = permissions.is_granted_the_catalog() && !self.node.uses_consul_servers();
+            token.set(if shares { Sharing::Yes } else { Sharing::No });
+        }
+    }
+
+    /// Whether all tokens that may read the catalog get the same answer. In other datacenters they have other rules.
+    fn is_shareable(&self, input: &Input) -> bool {
+        match input {
+            Input::Mesh | Input::Addresses { .. } | Input::Services => true,
+            Input::Config(query) => matches!(query, ConfigQuery::Chain { .. }),
+            Input::Instances(selection) | Input::Hosts(selection) => !self.node.is_remote(&selection.datacenter),
+            Input::Gateways(datacenter) => !self.node.is_remote(datacenter),
+            Input::Roots | Input::Leaf(..) | Input::Prepared { .. } | Input::Datacenters => false,
+        }
+    }
+
+    fn subscribe(self: &Arc<Self>, caller: &Caller, sharing: Sharing, input: &Input) -> watch::Receiver<Known> {
+        let is_shared = sharing == Sharing::Yes && self.is_shareable(input);
+        let key = ((!is_shared).then(|| caller.clone()), input.clone());
+        let mut table = self.table.lock().or_abort();
+        if let Some(known) = table.get(&key) {
+            return known.subscribe();
+        }
+        let (sender, known) = watch::channel(Known::Pending);
+        table.insert(key.clone(), sender.clone());
+        self.host.spawn(self.clone().follow_while_needed(key, sender));
+        known
+    }
+
+    async fn follow_while_needed(self: Arc<Self>, key: Key, known: watch::Sender<Known>) {
+        loop {
+            tokio::select! {
+                () = known.closed() => {}
+                () = self.follow(&key, &known) => {}
+            }
+            let mut table = self.table.lock().or_abort();
+            if known.is_closed() {
+                table.remove(&key);
+                return;
+            }
+        }
+    }
+
+    async fn follow(&self, (owner, input): &Key, known: &watch::Sender<Known>) {
+        // Certificates wait in the agent.
+        let _permit = if matches!(input, Input::Roots | Input::Leaf(..)) { None } else { self.admit(known).await };
+        let mut seen = None;
+        let mut borrowed = None;
+        let mut retry = RETRY_MIN;
+        loop {
+            let began = Instant::now();
+            let wait = seen.map(|seen| Wait { seen, at_most: self.host.random.jittered(WAIT) });
+            let read = match owner {
+                Some(caller) => self.read(By::Owner(caller), input, wait).await,
+                None => Box::pin(self.read_for_all(&mut borrowed, input, wait)).await,
+            };
+            let (index, new) = match read {
+                Ok((index, new)) => (Some(index.max(1)), new),
+                Err(refusal) if has_invalid_filter(input) => (None, Known::Refused(refusal.to_string())),
+                Err(refusal) => (None, after_failure(&known.borrow(), self.may_be_unknown(input), &refusal)),
+            };
+            known.send_if_modified(|old| *old != new && std::mem::replace(old, new.clone()) != new);
+            // After a failure the cluster may be a rebuilt one, with smaller indices.
+            let before = std::mem::replace(&mut seen, index);
+            if index.is_none() {
+                sleep(self.host.random.jittered(retry)).await;
+                retry = RETRY_MAX.min(retry * 2);
+                continue;
+            }
+            retry = RETRY_MIN;
+            let pause = match input {
+                Input::Prepared { .. } | Input::Datacenters => POLL_INTERVAL,
+                // A server that is stopping answers without waiting.
+                _ if index == before => RETRY_MIN,
+                _ => PAUSE_MIN,
+            };
+            sleep_until(began + pause).await;
+        }
+    }
+
+    /// Reads with the token of any stream that shares. What happens to that token has no effect on the others.
+    async fn read_for_all(
+        &self,
+        borrowed: &mut Option<Borrowed>,
+        input: &Input,
+        wait: Option<Wait>,
+    ) -> Result<(Index, Known), Refusal> {
+        loop {
+            // A new token first has to show that it sees everything. Otherwise it could sleep through changes.
+            let wait = wait.filter(|_| borrowed.is_some());
+            let token = borrowed.take().or_else(|| self.tokens.borrow()).ok_or_else(Refusal::stopping)?;
+            let read = tokio::select! {
+                biased;
+                () = token.recalled() => continue,
+                read = self.read(By::Borrower(&token.caller), input, wait) => read,
+            };
+            match read {
+                Ok(read) => {
+                    *borrowed = Some(token);
+                    return Ok(read);
+                }
+                Err(refusal) if refusal.is_lasting_denial() => token.exclude(),
+                Err(refusal) => {
+                    self.tokens.put_last(token);
+                    return Err(refusal);
+                }
+            }
+        }
+    }
+
+    /// Waits until there is room for one more query. Meanwhile its input is unavailable.
+    async fn admit(&self, known: &watch::Sender<Known>) -> Option<SemaphorePermit<'_>> {
+        if let Ok(permit) = self.queries.try_acquire() {
+            return Some(permit);
+        }
+        let reason = format!("the proxies of a client agent may depend on at most {QUERIES_OF_CLIENT_MAX} queries");
+        known.send_replace(Known::Unavailable(reason));
+        self.queries.acquire().await.ok()
+    }
+
+    /// Consul's servers before 1.10 refuse the kind `mesh`, with an error like any other.
+    fn may_be_unknown(&self, input: &Input) -> bool {
+        *input == Input::Mesh && self.node.uses_consul_servers()
+    }
+}
+
+/// Only a missing permission takes an answer away. A token that is gone ends its streams instead, and their proxies go on
+/// with what they have.
+fn after_failure(old: &Known, may_be_unknown: bool, refusal: &Refusal) -> Known {
+    match (refusal, old) {
+        (Refusal::Denied(Denial::Other(_)), _) => Known::Refused(refusal.to_string()),
+        (_, Known::Found(_)) => old.clone(),
+        _ if refusal.is_without_mesh() => Known::Refused(refusal.to_string()),
+        (Refusal::Other(_), _) if may_be_unknown => Known::Found(Arc::new(Data::Json(Value::Null))),
+        _ => Known::Unavailable(refusal.to_string()),
+    }
+}
