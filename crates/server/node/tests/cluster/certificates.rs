@@ -34,6 +34,7 @@ impl WallClock for Wall {
 /// Three servers that verify their callers, and the machine of a client agent.
 pub(super) struct Closed {
     pub(super) servers: Vec<(Handle, Cluster)>,
+    network: MemoryNetwork,
     host: Host,
     /// The client agent's.
     tls: Arc<Tls>,
@@ -73,7 +74,7 @@ impl Closed {
             servers.push(start_cluster(config, cluster, Vec::new(), &host).await.unwrap());
         }
         let host = host(CLIENT);
-        Self { servers, tls: tls(&host, None), host }
+        Self { servers, tls: tls(&host, None), network, host }
     }
 
     /// The client agent's enrolment at a server.
@@ -218,14 +219,13 @@ async fn an_old_root_outlasts_what_it_signed_and_an_expired_certificate_is_repla
 }
 
 #[tokio::test(start_paused = true)]
-async fn all_servers_accept_the_first_certificate_of_a_new_root() {
+async fn a_distant_follower_accepts_the_first_certificate_of_a_new_root() {
     let closed = Closed::start(|_| {}).await;
-    for number in 1..quorate_state::ROOTS_MAX {
-        let files = IssuedFiles(format!("/root-{number}").into());
-        Enrolment { files, ..closed.enrolment(1) }.begin(&Caller::anonymous()).await.unwrap();
-        assert!(closed.is_accepted().await, "root {number}");
-        closed.roots(CaRequest::Rotate).await.unwrap();
-    }
+    closed.roots(CaRequest::Roots).await.unwrap();
+    let leader = SERVERS.into_iter().zip(&closed.servers).find(|(_, (node, _))| node.leads()).unwrap().0;
+    closed.network.set_distance(ip(leader), ip(leader % 3 + 1), Duration::from_millis(80));
+    closed.enrolment(leader).begin(&Caller::anonymous()).await.unwrap();
+    assert!(closed.is_accepted().await);
 }
 
 #[tokio::test(start_paused = true)]
