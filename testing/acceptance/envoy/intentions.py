@@ -162,7 +162,8 @@ def a_denial_applies_although_the_listener_is_rejected(stage):
 def a_name_in_the_wrong_case_is_explained(stage):
     stage.add("shop")
     stage.add("buyer", upstreams=["Shop"])
-    until("it says so", lambda: 'the mesh knows it as "shop"' in stage.command("explain", "connection", "buyer", "Shop")[1])
+    until("it says so", lambda: 'knows "Shop" as "shop"' in stage.command("explain", "connection", "buyer", "Shop")[1])
+    assert 'knows "Buyer" as "buyer"' in stage.command("explain", "connection", "Buyer", "shop")[1]
     assert "case must match" not in stage.command("explain", "connection", "buyer", "shop")[1]
 
 

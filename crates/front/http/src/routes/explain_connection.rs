@@ -118,6 +118,7 @@ impl Explanation<'_> {
         }
         let mut instances = self.instances(source, "", "").await?;
         instances.retain(|it| it.service.kind != TERMINATING_GATEWAY);
+        self.spelling(source, &instances).await;
         self.add_proxies(&instances);
         let proxies = instances.iter().filter(|it| !it.service.is_native());
         let upstreams = Vec::from_iter(proxies.map(|it| {
@@ -190,7 +191,7 @@ impl Explanation<'_> {
             names.extend(links.as_array().into_iter().flatten().map(|link| link["Service"].text("Name").to_owned()));
         }
         for name in names.iter().filter(|name| *name != service && fold(name) == fold(service)) {
-            self.problem(format!("{service:?} is called, but the mesh knows it as {name:?}. The case must match."));
+            self.problem(format!("The mesh knows {service:?} as {name:?}. The case must match."));
         }
     }
 
