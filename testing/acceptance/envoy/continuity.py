@@ -67,6 +67,14 @@ def a_new_root_and_a_restart_cut_nothing(stage):
             settle()
 
 
+def a_changed_ca_config_gets_a_warning():
+    with staged() as stage:
+        stage.agent.stop()
+        stage.agent._command += ['-hcl=connect { ca_config { leaf_cert_ttl = "5h" } }']
+        stage.start()
+        until("it warns", lambda: "connect.ca_config is ignored once the CA exists" in stage.agent.log_path.read_text())
+
+
 def the_death_of_the_leader_cuts_nothing():
     with staged(place="client") as stage, traffic(stage) as (_, settle):
         voters = "operator/raft/configuration"
@@ -95,4 +103,4 @@ def a_proxy_that_is_registered_again_keeps_its_listeners():
 
 
 TESTS = [a_new_root_and_a_restart_cut_nothing]
-LONG_TESTS = [the_death_of_the_leader_cuts_nothing, a_proxy_that_is_registered_again_keeps_its_listeners]
+LONG_TESTS = [a_changed_ca_config_gets_a_warning, the_death_of_the_leader_cuts_nothing, a_proxy_that_is_registered_again_keeps_its_listeners]

@@ -10,7 +10,7 @@ from envoy.config.core.v3.base_pb2 import Node
 from envoy.config.endpoint.v3.endpoint_pb2 import ClusterLoadAssignment
 from envoy.service.discovery.v3.discovery_pb2 import DeltaDiscoveryRequest, DeltaDiscoveryResponse
 from lib.checks import same
-from lib.sidecars import until
+from lib.sidecars import SETTINGS, until
 from stage import becomes, staged
 from streams import ADS
 
@@ -61,10 +61,10 @@ def blocking_queries(stage):
 
 
 def tokens_share_queries_and_not_their_fate():
-    with staged(place="client") as stage:
-        # Queries use the token of the oldest stream, so each of these has its turn.
-        sidecars = [Sidecar(stage, name, NODES + SERVICES) for name in ["blind", "nodeless", "deleted", "gone", "last"]]
-        blind, nodeless, deleted, gone, last = sidecars
+    with staged(SETTINGS.replace("acl {", 'acl { token_ttl = "2s"'), place="client") as stage:
+        # Queries use the token of the first stream, and then that of the newest. So all but two of these have their turn.
+        sidecars = [Sidecar(stage, name, NODES + SERVICES) for name in ["blind", "last", "bystander", "gone", "deleted", "picky"]]
+        blind, last, bystander, gone, deleted, picky = sidecars
         narrow = Sidecar(stage, "narrow", SERVICES)
         stage.add("db", instance="db-1")
         until("db is known", lambda: stage.api("health/connect/db"))
@@ -72,12 +72,12 @@ def tokens_share_queries_and_not_their_fate():
         for sidecar in sidecars:
             sidecar.connect()
             sidecar.has(1)
-        # One set for the upstreams and a few for each sidecar. Otherwise there would be five sets.
+        # One set for the upstreams and a few for each sidecar. Otherwise there would be a set for each.
         of_upstreams = 2 * len(UPSTREAMS)
         until("they wait", lambda: blocking_queries(stage) - before >= of_upstreams)
+        assert blocking_queries(stage) - before < 4 * of_upstreams, blocking_queries(stage) - before
         narrow.connect()
         narrow.has(0)
-        assert blocking_queries(stage) - before < 4 * of_upstreams, blocking_queries(stage) - before
 
         def add(count):
             stage.add("db", instance=f"db-{count}")
@@ -86,15 +86,27 @@ def tokens_share_queries_and_not_their_fate():
         blind.restrict(NODES)
         until("it lacks its upstreams", lambda: stage.status(blind.envoy)["Problems"])
         add(2)
-        nodeless.restrict(SERVICES)
-        nodeless.has(0)
-        add(3)
+        # This hides nothing that exists now, but it will hide the next instance.
+        picky.restrict(NODES + SERVICES + 'service "late-sidecar-proxy" { policy = "deny" }\n')
+        late = {"Kind": "connect-proxy", "Name": "late-sidecar-proxy", "Address": LOOPBACK, "Port": 1, "Proxy": {"DestinationServiceName": "db"}}
+        stage.api("agent/service/register", late)
+        last.has(3)
+        picky.channel.close()
         same(stage.command("acl", "token", "delete", f"-id={deleted.token['AccessorID']}")[0], 0)
+        until("it is reported", lambda: stage.status(deleted.envoy)["Problems"])
+        bystander.restrict(SERVICES)
+        bystander.has(0)
         add(4)
         gone.channel.close()
+        bystander.restrict(NODES + SERVICES)
+        bystander.has(4)
         add(5)
         same(last.counts, [1, 2, 3, 4, 5])
-        assert max(blind.counts) == 1 and max(nodeless.counts) <= 2 and narrow.counts == [0], [it.counts for it in [blind, nodeless, narrow]]
+        same([max(it.counts) for it in [narrow, blind, picky, deleted]], [0, 1, 2, 3])
+
+        # The server refuses the intentions, although the token may still write its service.
+        stage.api(f"acl/policy/{last.policy['ID']}", last.policy | {"Rules": 'service "last" { policy = "write" intentions = "deny" }'})
+        until("it is reported", lambda: "no more changes" in str(stage.status(last.envoy)))
 
 
 TESTS = [tokens_share_queries_and_not_their_fate]

@@ -9,6 +9,7 @@ from envoy.config.core.v3.base_pb2 import Node
 from envoy.service.discovery.v3.discovery_pb2 import DeltaDiscoveryRequest, DeltaDiscoveryResponse
 from grpc import StatusCode
 from lib.checks import SECONDS_MAX, same
+from lib.sidecars import until
 from stage import becomes, text
 
 ADS = "/envoy.service.discovery.v3.AggregatedDiscoveryService/"
@@ -60,6 +61,12 @@ def a_stream_needs_the_token_of_its_service(stage):
     same([it.name for it in next(responses).resources], ["roots"])
     stage.api(f"acl/token/{token['AccessorID']}", token | {"ServiceIdentities": [{"ServiceName": "other"}]})
     same(ending(responses), StatusCode.PERMISSION_DENIED)
+
+    token = stage.api("acl/token", {"ServiceIdentities": [{"ServiceName": "never"}]})
+    responses = call(stage, token["SecretID"], secrets("never-sidecar-proxy", "roots"))
+    until("it waits", lambda: [it for it in stage.api("agent/envoys") if not it["Service"]])
+    same(stage.command("acl", "token", "delete", f"-id={token['AccessorID']}")[0], 0)
+    same(ending(responses), StatusCode.UNAUTHENTICATED)
 
 
 def what_is_too_large_or_not_served_is_refused(stage):

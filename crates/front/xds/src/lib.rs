@@ -10,7 +10,8 @@
 //! | `wire`, `call`, `streams`, `server` | the messages, one call of gRPC, its permission and its loop, and connections |
 //!
 //! **Invariants**
-//! - A stream gets only what its own token may read, and lasts only while that may write its service.
+//! - A stream gets only what its own token may read, and lasts only while that may write its service. A client agent
+//!   notices a change of the token when its cached copy expires.
 //! - An input that can't be read changes nothing that a proxy already has.
 //! - Every way into a service passes `plan::guard`, in its sidecar or a terminating gateway, except the paths that its registration exposes.
 

@@ -11,7 +11,7 @@ use quorate_agent::{Agent, EnvoyStatus};
 use quorate_base::panics::OrAbort as _;
 use quorate_grpc::Code;
 use quorate_node::Handle;
-use quorate_protocol::{Access, Caller, Permissions, Resource};
+use quorate_protocol::{Access, Caller, Permissions, Refusal, Resource};
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, warn};
 
@@ -78,17 +78,18 @@ pub(crate) async fn serve(shared: &Shared, call: &mut Call, number: u64) -> Stat
     status
 }
 
-/// The gate: does `work` only while a token may write a service.
-async fn as_service(shared: &Shared, token: &Token, service: &str, work: impl Future<Output = Ended>) -> Ended {
+/// The gate: does `work` only while `check` accepts the caller's permissions.
+async fn while_allowed<T>(
+    shared: &Shared,
+    caller: &Caller,
+    check: impl Fn(&Permissions) -> Result<(), Refusal> + Send + Sync,
+    work: impl Future<Output = Result<T, Status>>,
+) -> Result<T, Status> {
     let acl = shared.node.acl();
-    let check = |permissions: &Permissions| {
-        shared.followed.review(token, permissions);
-        permissions.require(Resource::Service, Access::Write, service)
-    };
-    check(&acl.permissions(&token.caller).await?)?;
+    check(&acl.permissions(caller).await?)?;
     let revoked = async {
         loop {
-            match acl.until_refused(&token.caller, Box::new(check)).await {
+            match acl.until_refused(caller, Box::new(&check)).await {
                 refusal if refusal.is_lasting_denial() => return refusal,
                 _ => sleep(TOKEN_RETRY).await,
             }
@@ -97,23 +98,31 @@ async fn as_service(shared: &Shared, token: &Token, service: &str, work: impl Fu
     tokio::select! {
         biased;
         refusal = revoked => Err(refusal.into()),
-        ended = work => ended,
+        done = work => done,
     }
+}
+
+/// Does `work` only while a token may write a service.
+async fn as_service(shared: &Shared, token: &Token, service: &str, work: impl Future<Output = Ended>) -> Ended {
+    let check = |permissions: &Permissions| {
+        shared.followed.review(token, permissions);
+        permissions.require(Resource::Service, Access::Write, service)
+    };
+    while_allowed(shared, &token.caller, check, work).await
+}
+
+fn writes_any_service(permissions: &Permissions) -> Result<(), Refusal> {
+    if permissions.allows_any(Resource::Service, Access::Write) {
+        return Ok(());
+    }
+    Err(permissions.lacks(Resource::Service, Access::Write, b""))
 }
 
 async fn envoy(shared: &Shared, call: &mut Call, number: u64) -> Ended {
     let caller = call.caller.clone();
+    let mut envoy = Envoy { shared, call, number, status: EnvoyStatus::default(), delta: Delta::default() };
     // The service is not known until the proxy is registered, which may be much later.
-    let permissions = shared.node.acl().permissions(&caller).await?;
-    if !permissions.allows_any(Resource::Service, Access::Write) {
-        return Err(permissions.lacks(Resource::Service, Access::Write, b"").into());
-    }
-    let mut first: DeltaRequest = call.receive().await?;
-    let node = checked(first.node.take())?;
-    let status = EnvoyStatus { version: node.release(), id: node.id, ..EnvoyStatus::default() };
-    let mut envoy = Envoy { shared, call, number, status, delta: Delta::default() };
-    envoy.handle(first)?;
-    let proxy = envoy.registration().await?;
+    let proxy = Box::pin(while_allowed(shared, &caller, writes_any_service, envoy.introduction())).await?;
     let Some(service) = proxy.identity() else {
         let reason = format!("{:?} is neither a sidecar nor an ingress, terminating or mesh gateway", proxy.service.id);
         return Err(Status::new(Code::Unimplemented, reason));
@@ -121,11 +130,8 @@ async fn envoy(shared: &Shared, call: &mut Call, number: u64) -> Ended {
     let token = shared.followed.token(caller);
     let Err(status) = as_service(shared, &token, &service, envoy.serve(&token, &service, proxy)).await;
     let was_served = !envoy.status.service.is_empty();
-    if was_served && matches!(status.code, Code::PermissionDenied | Code::Unauthenticated) {
-        envoy.report(&[format!(
-            "it gets no more changes, also of intentions, until it has a new token: {}",
-            status.reason
-        )]);
+    if was_served && matches!(status.code, Code::PermissionDenied | Code::Unauthenticated | Code::FailedPrecondition) {
+        envoy.report(&[format!("it gets no more changes, not even to intentions: {}", status.reason)]);
         let status = EnvoyStatus { is_current: false, ..envoy.status.clone() };
         shared.revoked.lock().or_abort().insert(status.id.clone(), status);
         shared.forget_deregistered();
@@ -179,6 +185,15 @@ impl Envoy<'_> {
 
     fn awaits_defaults(&self) -> bool {
         self.shared.agent.look(|machine| machine.awaited_defaults(&self.status.id).is_some())
+    }
+
+    /// Reads who the Envoy says it is, and waits for that registration.
+    async fn introduction(&mut self) -> Result<Registration, Status> {
+        let mut first: DeltaRequest = self.call.receive().await?;
+        let node = checked(first.node.take())?;
+        self.status = EnvoyStatus { version: node.release(), id: node.id, ..EnvoyStatus::default() };
+        self.handle(first)?;
+        self.registration().await
     }
 
     /// Waits until the proxy is registered.

@@ -15,6 +15,7 @@ enum Kind {
     #[default]
     Anonymous,
     Holder(Arc<Presented>),
+    Borrower(Arc<Presented>),
     Itself,
 }
 
@@ -63,10 +64,21 @@ impl Caller {
         self.0 == Kind::Itself
     }
 
+    /// A caller that uses this one's token to read the catalog for others too. A server refuses its queries unless the
+    /// token may read all services and nodes, so no answer is ever filtered.
+    pub fn borrowed(&self) -> Self {
+        if let Kind::Holder(presented) = &self.0 { Self(Kind::Borrower(presented.clone())) } else { self.clone() }
+    }
+
+    /// Whether its token is [borrowed](Self::borrowed).
+    pub fn is_borrower(&self) -> bool {
+        matches!(self.0, Kind::Borrower(_))
+    }
+
     /// The secret, if there is one.
     pub fn token(&self) -> Option<&str> {
         match &self.0 {
-            Kind::Holder(presented) => Some(&presented.secret),
+            Kind::Holder(presented) | Kind::Borrower(presented) => Some(&presented.secret),
             Kind::Anonymous | Kind::Itself => None,
         }
     }
@@ -76,7 +88,7 @@ impl Caller {
         static ANONYMOUS: std::sync::LazyLock<SecretDigest> =
             std::sync::LazyLock::new(|| SecretDigest::of(ANONYMOUS_SECRET));
         match &self.0 {
-            Kind::Holder(presented) => presented.digest,
+            Kind::Holder(presented) | Kind::Borrower(presented) => presented.digest,
             Kind::Anonymous | Kind::Itself => *ANONYMOUS,
         }
     }
@@ -93,6 +105,7 @@ impl fmt::Debug for Caller {
         f.write_str(match self.0 {
             Kind::Anonymous => "Caller(anonymous)",
             Kind::Holder(_) => "Caller(with a token)",
+            Kind::Borrower(_) => "Caller(with a borrowed token)",
             Kind::Itself => "Caller(the node itself)",
         })
     }

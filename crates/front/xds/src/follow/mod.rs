@@ -1,13 +1,16 @@
 //! Keeps inputs current, with one blocking query for all streams that get the same answer.
 
 mod read;
+mod room;
 mod subscriptions;
 mod tokens;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::pin::pin;
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
 use quorate_node::Handle;
@@ -15,17 +18,16 @@ use quorate_protocol::{Caller, ConfigQuery, Denial, Permissions, Refusal, Wait};
 use quorate_state::Index;
 use serde_json::Value;
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
+use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use self::read::{By, has_invalid_filter};
-pub(crate) use self::subscriptions::{Changed, Subscriptions};
-use self::tokens::{Borrowed, Tokens};
+use self::read::has_invalid_filter;
+use self::room::{Allowance, QUERIES_OF_CLIENT_MAX, Room};
+pub(crate) use self::subscriptions::{Changed, Peek, Subscriptions};
+use self::tokens::Tokens;
 pub(crate) use self::tokens::{Sharing, Token};
 use crate::inputs::{Data, Input, Known};
 
-/// How many blocking queries all streams of a client agent may have. They share the 8,192 calls of its connection to a
-/// server with the agent's own registrations, DNS and HTTP.
-const QUERIES_OF_CLIENT_MAX: usize = 6_144;
 /// How many queries about config entries may be on their way without waiting for a change. A gateway that starts has
 /// thousands, which must not queue ahead of everybody else's on the servers.
 const FIRST_READS_MAX: usize = 16;
@@ -49,14 +51,14 @@ pub(crate) struct Followed {
     table: Mutex<HashMap<Key, watch::Sender<Known>>>,
     tokens: Tokens,
     first_reads: Semaphore,
-    queries: Semaphore,
+    room: Room,
 }
 
 impl Followed {
     pub(crate) fn new(node: Handle, host: Host) -> Arc<Self> {
-        let queries = Semaphore::new(if node.is_server() { Semaphore::MAX_PERMITS } else { QUERIES_OF_CLIENT_MAX });
+        let room = Room::new(if node.is_server() { Semaphore::MAX_PERMITS } else { QUERIES_OF_CLIENT_MAX });
         let first_reads = Semaphore::new(FIRST_READS_MAX);
-        Arc::new(Self { node, host, table: Mutex::default(), tokens: Tokens::default(), first_reads, queries })
+        Arc::new(Self { node, host, table: Mutex::default(), tokens: Tokens::default(), first_reads, room })
     }
 
     /// The token of a new stream. It shares nothing until it is [reviewed](Self::review).
@@ -68,7 +70,7 @@ impl Followed {
     pub(crate) fn review(&self, token: &Token, permissions: &Permissions) {
         // Otherwise no server has answered, and `down_policy` says nothing about the token.
         if permissions.accessor().is_some() {
-            let shares = permissions.is_granted_the_catalog() && !self.node.uses_consul_servers();
+            let shares = permissions.is_granted_the_catalog() && self.node.may_borrow_tokens();
             token.set(if shares { Sharing::Yes } else { Sharing::No });
         }
     }
@@ -84,24 +86,25 @@ impl Followed {
         }
     }
 
-    fn subscribe(self: &Arc<Self>, caller: &Caller, sharing: Sharing, input: &Input) -> watch::Receiver<Known> {
+    fn subscribe(self: &Arc<Self>, token: &Token, sharing: Sharing, input: &Input) -> watch::Receiver<Known> {
         let is_shared = sharing == Sharing::Yes && self.is_shareable(input);
-        let key = ((!is_shared).then(|| caller.clone()), input.clone());
+        let key = ((!is_shared).then(|| token.caller.clone()), input.clone());
         let mut table = self.table.lock().or_abort();
         if let Some(known) = table.get(&key) {
             return known.subscribe();
         }
         let (sender, known) = watch::channel(Known::Pending);
         table.insert(key.clone(), sender.clone());
-        self.host.spawn(self.clone().follow_while_needed(key, sender));
+        self.host.spawn(self.clone().follow_while_needed(key, token.allowance.clone(), sender));
         known
     }
 
-    async fn follow_while_needed(self: Arc<Self>, key: Key, known: watch::Sender<Known>) {
+    /// The query counts against the token that asked first.
+    async fn follow_while_needed(self: Arc<Self>, key: Key, allowance: Allowance, known: watch::Sender<Known>) {
         loop {
             tokio::select! {
                 () = known.closed() => {}
-                () = self.follow(&key, &known) => {}
+                () = self.follow(&key, &allowance, &known) => {}
             }
             let mut table = self.table.lock().or_abort();
             if known.is_closed() {
@@ -111,18 +114,19 @@ impl Followed {
         }
     }
 
-    async fn follow(&self, (owner, input): &Key, known: &watch::Sender<Known>) {
+    async fn follow(&self, (owner, input): &Key, allowance: &Allowance, known: &watch::Sender<Known>) {
         // Certificates wait in the agent.
-        let _permit = if matches!(input, Input::Roots | Input::Leaf(..)) { None } else { self.admit(known).await };
+        let _permit =
+            if matches!(input, Input::Roots | Input::Leaf(..)) { None } else { self.admit(allowance, known).await };
         let mut seen = None;
-        let mut borrowed = None;
+        let mut lender = Weak::new();
         let mut retry = RETRY_MIN;
         loop {
             let began = Instant::now();
             let wait = seen.map(|seen| Wait { seen, at_most: self.host.random.jittered(WAIT) });
             let read = match owner {
-                Some(caller) => self.read(By::Owner(caller), input, wait).await,
-                None => Box::pin(self.read_for_all(&mut borrowed, input, wait)).await,
+                Some(caller) => self.read(caller, input, wait).await,
+                None => Box::pin(self.read_for_all(&mut lender, input, wait)).await,
             };
             let (index, new) = match read {
                 Ok((index, new)) => (Some(index.max(1)), new),
@@ -151,27 +155,19 @@ impl Followed {
     /// Reads with the token of any stream that shares. What happens to that token has no effect on the others.
     async fn read_for_all(
         &self,
-        borrowed: &mut Option<Borrowed>,
+        lender: &mut Weak<Token>,
         input: &Input,
         wait: Option<Wait>,
     ) -> Result<(Index, Known), Refusal> {
         loop {
-            // A new token first has to show that it sees everything. Otherwise it could sleep through changes.
-            let wait = wait.filter(|_| borrowed.is_some());
-            let token = borrowed.take().or_else(|| self.tokens.borrow()).ok_or_else(Refusal::stopping)?;
-            let read = tokio::select! {
-                biased;
-                () = token.recalled() => continue,
-                read = self.read(By::Borrower(&token.caller), input, wait) => read,
-            };
-            match read {
-                Ok(read) => {
-                    *borrowed = Some(token);
-                    return Ok(read);
-                }
-                Err(refusal) if refusal.is_lasting_denial() => token.exclude(),
+            let caller = self.tokens.borrow(lender).ok_or_else(Refusal::stopping)?;
+            match self.read(&caller, input, wait).await {
+                // A migration was taken back meanwhile, and Consul's servers may have filtered the answer.
+                Ok(_) if self.node.uses_consul_servers() => Tokens::exclude(lender),
+                Ok(read) => return Ok(read),
+                Err(refusal) if refusal.is_lasting_denial() => Tokens::exclude(lender),
                 Err(refusal) => {
-                    self.tokens.put_last(token);
+                    self.tokens.put_last(std::mem::take(lender));
                     return Err(refusal);
                 }
             }
@@ -179,13 +175,19 @@ impl Followed {
     }
 
     /// Waits until there is room for one more query. Meanwhile its input is unavailable.
-    async fn admit(&self, known: &watch::Sender<Known>) -> Option<SemaphorePermit<'_>> {
-        if let Ok(permit) = self.queries.try_acquire() {
-            return Some(permit);
+    async fn admit<'a>(
+        &'a self,
+        allowance: &'a Allowance,
+        known: &watch::Sender<Known>,
+    ) -> Option<[SemaphorePermit<'a>; 2]> {
+        // Tokio's budget could make a free permit look taken.
+        let mut admitted = pin!(unconstrained(self.room.admit(allowance)));
+        if let Some(permits) = admitted.as_mut().now_or_never() {
+            return permits;
         }
         let reason = format!("the proxies of a client agent may depend on at most {QUERIES_OF_CLIENT_MAX} queries");
         known.send_replace(Known::Unavailable(reason));
-        self.queries.acquire().await.ok()
+        admitted.await
     }
 
     /// Consul's servers before 1.10 refuse the kind `mesh`, with an error like any other.

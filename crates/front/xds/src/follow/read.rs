@@ -7,7 +7,7 @@ use quorate_mesh::Outcome;
 use quorate_node::IdentityRequest;
 use quorate_protocol::{
     Answered, Ask, Caller, ConfigQuery, Consistency, Evaluator, Execute, FilterText, HealthQuery, NodeMeta, Query,
-    Refusal, SummaryQuery, Tags, Wait, calls,
+    Refusal, Tags, Wait, calls,
 };
 use quorate_state::Index;
 use serde_json::Value;
@@ -15,21 +15,20 @@ use serde_json::Value;
 use super::Followed;
 use crate::inputs::{self, Addresses, Data, Input, Instances, Known, Selection};
 
-/// With whose token an input is read.
-#[derive(Clone, Copy)]
-pub(super) enum By<'a> {
-    /// For the streams that have this token.
-    Owner(&'a Caller),
-    /// For all streams that share. An answer that may be incomplete is denied.
-    Borrower(&'a Caller),
-}
-
 impl Followed {
-    pub(super) async fn read(&self, by: By<'_>, input: &Input, wait: Option<Wait>) -> Result<(Index, Known), Refusal> {
-        let (By::Owner(caller) | By::Borrower(caller)) = by;
+    pub(super) async fn read(
+        &self,
+        caller: &Caller,
+        input: &Input,
+        wait: Option<Wait>,
+    ) -> Result<(Index, Known), Refusal> {
         let identity = IdentityRequest { datacenter: "".into(), client: None, wait };
-        // Boxed, so that the other inputs don't pay for this future's size.
-        let ask = |query, datacenter| Box::pin(self.ask(by, query, datacenter, wait));
+        let ask = |query: Query, datacenter: &str| {
+            let ask = Ask { query, consistency: Consistency::Default, wait, near: None };
+            let datacenter = if self.node.is_remote(datacenter) { datacenter } else { "" };
+            // Boxed, so that the other inputs don't pay for this future's size.
+            Box::pin(self.node.call(calls::ask(ask).by(caller.clone()).to(datacenter)))
+        };
         let (index, data) = match input {
             Input::Roots => {
                 let (known, _) = self.node.identities().roots(identity).await?;
@@ -80,26 +79,6 @@ impl Followed {
         Ok((index, Known::Found(Arc::new(data))))
     }
 
-    async fn ask(&self, by: By<'_>, query: Query, datacenter: &str, wait: Option<Wait>) -> Result<Answered, Refusal> {
-        let (By::Owner(caller) | By::Borrower(caller)) = by;
-        let datacenter = if self.node.is_remote(datacenter) { datacenter } else { "" };
-        let ask = |query, wait| {
-            let ask = Ask { query, consistency: Consistency::Default, wait, near: None };
-            self.node.call(calls::ask(ask).by(caller.clone()).to(datacenter))
-        };
-        let By::Borrower(_) = by else { return ask(query, wait).await };
-        let probe = permission_probe(&query);
-        let answered = ask(query, wait).await?;
-        // Consul's servers before 1.11 don't say when they have filtered.
-        if answered.answer.is_filtered || self.node.uses_consul_servers() {
-            return Err(Refusal::denied("the answer may be incomplete"));
-        }
-        if let Some(probe) = probe.filter(|_| answered.answer.answer.entries() == 0) {
-            ask(probe, None).await?;
-        }
-        Ok(answered)
-    }
-
     async fn execute(&self, caller: &Caller, datacenter: &str, name: &str) -> Result<(Index, Known), Refusal> {
         let agent = self.node.name().into();
         let execute =
@@ -117,16 +96,6 @@ impl Followed {
         };
         Ok((answered.answer.index, known))
     }
-}
-
-/// Without `service:read`, the mesh's lists are empty and don't say so. This query is refused instead.
-fn permission_probe(query: &Query) -> Option<Query> {
-    let service = match query {
-        Query::MeshHealth(query) | Query::IngressHealth(query) => &query.service,
-        Query::MeshInstances { service, .. } => service,
-        _ => return None,
-    };
-    Some(Query::Summary(SummaryQuery::Links((**service).into())))
 }
 
 fn health(Selection { reach, service, filter, .. }: &Selection) -> Query {

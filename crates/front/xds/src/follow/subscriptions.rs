@@ -5,18 +5,17 @@ use std::sync::Arc;
 
 use futures_util::stream::{self, AbortHandle, BoxStream, SelectAll};
 use futures_util::{FutureExt as _, StreamExt as _};
-use quorate_protocol::Caller;
 use tokio::sync::watch;
 
-use super::{Followed, Sharing};
+use super::{Followed, Sharing, Token};
 use crate::inputs::{Input, Known, Source};
 
 /// How many inputs one plan, or its endpoints, may have. A gateway has several for each of its services.
 const INPUTS_MAX: usize = 16_384;
 
-pub(crate) struct Subscriptions {
-    followed: Arc<Followed>,
-    caller: Caller,
+pub(crate) struct Subscriptions<'a> {
+    followed: &'a Arc<Followed>,
+    token: &'a Token,
     sharing: Sharing,
     inputs: HashMap<Arc<Input>, Subscription>,
     /// Names an input each time that it changes.
@@ -36,33 +35,46 @@ impl Drop for Subscription {
     }
 }
 
-/// Which inputs differ from what was last returned.
+/// Inputs that differ from what was last returned. More may follow right away.
 pub(crate) enum Changed {
     One(Arc<Input>),
     Several,
 }
 
-impl Source for Subscriptions {
+/// Reads inputs for a part of their readers. The others still have to hear of a change, so none counts as seen.
+pub(crate) struct Peek<'s, 'a>(pub(crate) &'s mut Subscriptions<'a>);
+
+impl Source for Peek<'_, '_> {
     fn get(&mut self, input: &Input) -> Known {
+        self.0.read(input, |known| known.borrow().clone())
+    }
+}
+
+impl Source for Subscriptions<'_> {
+    fn get(&mut self, input: &Input) -> Known {
+        self.read(input, |known| known.borrow_and_update().clone())
+    }
+}
+
+impl<'a> Subscriptions<'a> {
+    pub(crate) fn new(followed: &'a Arc<Followed>, token: &'a Token, sharing: Sharing) -> Self {
+        Self { followed, token, sharing, inputs: HashMap::new(), changes: SelectAll::new() }
+    }
+
+    fn read(&mut self, input: &Input, take: fn(&mut watch::Receiver<Known>) -> Known) -> Known {
         if let Some(subscription) = self.inputs.get_mut(input) {
             subscription.is_used = true;
-            return subscription.known.borrow_and_update().clone();
+            return take(&mut subscription.known);
         }
         if self.inputs.len() >= INPUTS_MAX {
             return Known::Refused(format!("a proxy may depend on at most {INPUTS_MAX} queries"));
         }
         self.subscribe(Arc::new(input.clone()));
-        self.get(input)
-    }
-}
-
-impl Subscriptions {
-    pub(crate) fn new(followed: Arc<Followed>, caller: Caller, sharing: Sharing) -> Self {
-        Self { followed, caller, sharing, inputs: HashMap::new(), changes: SelectAll::new() }
+        self.read(input, take)
     }
 
     fn subscribe(&mut self, input: Arc<Input>) {
-        let known = self.followed.subscribe(&self.caller, self.sharing, &input);
+        let known = self.followed.subscribe(self.token, self.sharing, &input);
         let changes = stream::unfold((known.clone(), input.clone()), async |(mut known, input)| {
             known.changed().await.ok()?;
             Some((input.clone(), (known, input)))

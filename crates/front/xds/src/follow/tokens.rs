@@ -1,28 +1,36 @@
 //! Which streams share their queries about the catalog, and whose token those queries use.
 //!
-//! Tokens that may read all services and nodes get the same answers, so any one of them can ask for all. A token that a
-//! server has refused or filtered for is never used that way again.
+//! Tokens that may read all services and nodes get the same answers, so any one of them can ask for all. If it has lost
+//! that permission, the server refuses instead of filtering: see [`Caller::borrowed`].
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
 use quorate_protocol::Caller;
 use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::room::Allowance;
+
+/// How long a token shares nothing after a server has refused it. That outlasts this agent's cached copy, by default.
+const EXCLUSION: Duration = Duration::from_mins(1);
 
 /// Whether a stream takes part in the shared queries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Sharing {
     Yes,
     No,
-    /// A server has shown that its token can't read everything, whatever this agent has cached.
-    Never,
 }
 
 /// The token of one stream.
 pub(crate) struct Token {
     pub(crate) caller: Caller,
+    /// Streams with the same token have the same one.
+    pub(super) allowance: Allowance,
     sharing: watch::Sender<Sharing>,
+    excluded_until: Mutex<Instant>,
 }
 
 impl Token {
@@ -30,56 +38,53 @@ impl Token {
         self.sharing.subscribe()
     }
 
-    pub(super) fn set(&self, new: Sharing) {
-        self.sharing.send_if_modified(|old| *old != Sharing::Never && std::mem::replace(old, new) != new);
+    pub(super) fn set(&self, sharing: Sharing) {
+        let new = if Instant::now() < *self.excluded_until.lock().or_abort() { Sharing::No } else { sharing };
+        self.sharing.send_if_modified(|old| std::mem::replace(old, new) != new);
     }
 }
 
-/// The tokens of all streams. The oldest comes first, since it is the likeliest to stay.
+/// The tokens of all streams. The newest comes first, since a rolling deployment replaces it last.
 #[derive(Default)]
 pub(super) struct Tokens(Mutex<VecDeque<Weak<Token>>>);
 
-/// A token that a shared query uses. It doesn't keep that token in use after its stream has ended.
-pub(super) struct Borrowed {
-    pub(super) caller: Caller,
-    token: Weak<Token>,
-    sharing: watch::Receiver<Sharing>,
-}
-
 impl Tokens {
     pub(super) fn add(&self, caller: Caller) -> Arc<Token> {
-        let token = Arc::new(Token { caller, sharing: watch::Sender::new(Sharing::No) });
         let mut all = self.0.lock().or_abort();
         all.retain(|token| token.strong_count() > 0);
-        all.push_back(Arc::downgrade(&token));
+        let same = all.iter().filter_map(Weak::upgrade).find(|token| token.caller == caller);
+        let token = Arc::new(Token {
+            caller,
+            allowance: same.map(|token| token.allowance.clone()).unwrap_or_default(),
+            sharing: watch::Sender::new(Sharing::No),
+            excluded_until: Mutex::new(Instant::now()),
+        });
+        all.push_front(Arc::downgrade(&token));
         token
     }
 
-    /// `None` if no stream shares.
-    pub(super) fn borrow(&self) -> Option<Borrowed> {
+    /// The caller for a shared query. `lender` is replaced if its stream has ended or no longer shares. `None` if no
+    /// stream does.
+    pub(super) fn borrow(&self, lender: &mut Weak<Token>) -> Option<Caller> {
         let all = self.0.lock().or_abort();
-        let token = all.iter().filter_map(Weak::upgrade).find(|token| *token.sharing.borrow() == Sharing::Yes)?;
-        Some(Borrowed { caller: token.caller.clone(), token: Arc::downgrade(&token), sharing: token.sharing() })
+        let mut candidates = std::iter::once(&*lender).chain(&*all).filter_map(Weak::upgrade);
+        let token = candidates.find(|token| *token.sharing.borrow() == Sharing::Yes)?;
+        *lender = Arc::downgrade(&token);
+        Some(token.caller.borrowed())
+    }
+
+    /// Has a stream read for itself, whatever this agent has cached about its token.
+    pub(super) fn exclude(lender: &Weak<Token>) {
+        if let Some(token) = lender.upgrade() {
+            *token.excluded_until.lock().or_abort() = Instant::now() + EXCLUSION;
+            token.set(Sharing::No);
+        }
     }
 
     /// Makes a token the last choice. A failure may be due to it, such as a rate limit.
-    pub(super) fn put_last(&self, borrowed: Borrowed) {
+    pub(super) fn put_last(&self, lender: Weak<Token>) {
         let mut all = self.0.lock().or_abort();
-        all.retain(|token| !token.ptr_eq(&borrowed.token));
-        all.push_back(borrowed.token);
-    }
-}
-
-impl Borrowed {
-    /// Waits until its stream has ended, or no longer shares.
-    pub(super) async fn recalled(&self) {
-        let _ = self.sharing.clone().wait_for(|sharing| *sharing != Sharing::Yes).await;
-    }
-
-    /// Has its stream read for itself from now on.
-    pub(super) fn exclude(self) {
-        if let Some(token) = self.token.upgrade() {
-            token.set(Sharing::Never);
-        }
+        all.retain(|token| !token.ptr_eq(&lender));
+        all.push_back(lender);
     }
 }

@@ -71,8 +71,7 @@ pub(super) fn plan(
 ) -> Result<Version, Unreadable> {
     let what = format!("the intentions of {service:?}");
     let text = match &planner.look_up(&what, &Input::Config(ConfigQuery::Rules(service.into()))) {
-        // It may be what authorizes requests.
-        _ if settings.items("EnvoyExtensions").iter().any(|extension| extension.has("Required")) => {
+        _ if super::requires_extension(settings) => {
             planner
                 .report(format!("a required Envoy extension is not served, so all callers of {service:?} are denied"));
             String::new()

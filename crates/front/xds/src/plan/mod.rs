@@ -31,7 +31,7 @@ use quorate_mesh::{ConfigQuery, Tree as _};
 use quorate_state::{INGRESS_GATEWAY, Service, TERMINATING_GATEWAY};
 use serde_json::{Value, json};
 
-pub(crate) use self::endpoints::Assignment;
+pub(crate) use self::endpoints::{Assignment, Endpoints};
 pub(crate) use self::intentions::denying_filter;
 pub(crate) use self::program::program;
 use self::settings::Settings;
@@ -168,6 +168,12 @@ pub(crate) fn envoy(source: &mut dyn Source, registration: &Registration, site: 
     let mut planner = Planner::new(source);
     let json = &quorate_json::value(registration.service.proxy.json()).unwrap_or_default();
     let service = &registration.identity().unwrap_or_default();
+    // A sidecar's guard denies its callers instead, and its upstreams go on working.
+    let is_gateway = [INGRESS_GATEWAY, TERMINATING_GATEWAY, MESH_GATEWAY].contains(&&*registration.service.kind);
+    if is_gateway && requires_extension(json) {
+        planner.report("a required Envoy extension is not served, so this gateway has no listeners");
+        return planner.finish();
+    }
     let mesh = &planner.json("the config entry mesh", Input::Mesh).unwrap_or_default();
     planner.is_guessing = planner.plan.is_partial;
     let tls = MeshTls::plan(&mut planner, &mesh["TLS"]);
@@ -183,6 +189,11 @@ pub(crate) fn envoy(source: &mut dyn Source, registration: &Registration, site: 
         planner.report("Envoy extensions are not served");
     }
     planner.finish()
+}
+
+/// Such an extension may be what authorizes requests.
+fn requires_extension(settings: &Value) -> bool {
+    settings.items("EnvoyExtensions").iter().any(|extension| extension.has("Required"))
 }
 
 fn sidecar(planner: &mut Planner<'_>, proxy: &Proxy<'_>, checks: &[ExposedCheck]) {

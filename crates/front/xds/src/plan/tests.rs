@@ -144,6 +144,22 @@ fn a_terminating_gateway_guards_each_service_with_its_own_certificate() {
 }
 
 #[test]
+fn a_gateway_that_requires_an_extension_has_no_listeners() {
+    let proxy = json!({"EnvoyExtensions": [{"Name": "builtin/ext-authz", "Required": true}]});
+    for kind in ["ingress-gateway", "terminating-gateway", "mesh-gateway"] {
+        let plan = plan_of(kind, &proxy, linked);
+        assert!(plan.drafts.is_empty() && !plan.is_partial && plan.problems[0].ends_with("no listeners"), "{kind}");
+    }
+}
+
+#[test]
+fn an_upstream_in_a_peer_gets_no_listener() {
+    let upstream = json!({"DestinationName": "db", "DestinationPeer": "other", "LocalBindPort": 1});
+    let plan = plan(json!({"Upstreams": [upstream]}), |_| None);
+    assert_eq!((of_kind(&plan, Kind::Listener).len(), plan.problems.len()), (1, 1));
+}
+
+#[test]
 fn a_terminating_gateway_leaves_out_a_service_whose_intentions_it_may_not_read() {
     let plan = plan_of("terminating-gateway", &json!({}), |it| {
         if is_rules(it) { Some(Known::Refused("no".into())) } else { linked(it) }

@@ -8,9 +8,9 @@ use tokio::time::{Instant, sleep_until};
 
 use super::Shared;
 use crate::call::Status;
-use crate::follow::{Changed, Sharing, Subscriptions, Token};
+use crate::follow::{Changed, Peek, Sharing, Subscriptions, Token};
 use crate::inputs::{Input, Source};
-use crate::plan::{Assignment, Draft, Plan, denying_filter};
+use crate::plan::{Assignment, Draft, Endpoints, Plan, denying_filter};
 use crate::resources::{Kind, Offer, Offers};
 
 /// How many problems are reported for one client.
@@ -23,8 +23,8 @@ pub(super) struct Feed<'a> {
     token: &'a Token,
     sharing: watch::Receiver<Sharing>,
     /// The inputs of the plan, and those of its endpoints.
-    settings: Subscriptions,
-    instances: Subscriptions,
+    settings: Subscriptions<'a>,
+    instances: Subscriptions<'a>,
     needs_plan: bool,
     /// Whether the last attempt at a plan lacked an input.
     awaits_input: bool,
@@ -43,7 +43,7 @@ impl<'a> Feed<'a> {
     pub(super) fn new(shared: &'a Shared, token: &'a Token) -> Self {
         let sharing = token.sharing();
         let now = *sharing.borrow();
-        let subscriptions = || Subscriptions::new(shared.followed.clone(), token.caller.clone(), now);
+        let subscriptions = || Subscriptions::new(&shared.followed, token, now);
         Self {
             shared,
             token,
@@ -179,33 +179,31 @@ impl<'a> Feed<'a> {
     }
 
     fn replace_endpoints(&mut self) {
+        let Some(Offers { by_kind, .. }) = &mut self.offers else { return };
         self.problems.truncate(self.problems_of_plan);
-        let all = self.endpoints_where(|_| true);
-        if let Some(offers) = &mut self.offers {
-            offers.by_kind[Kind::Endpoints] = all.into_iter().collect();
+        let before = std::mem::take(&mut by_kind[Kind::Endpoints]);
+        for assignment in &self.assignments {
+            let endpoints = assignment.resolve(&mut self.instances, &mut self.problems);
+            let offer = endpoints.and_then(|it| offer(self.shared, &it, before.get(&assignment.cluster)));
+            by_kind[Kind::Endpoints].extend(offer.map(|offer| (assignment.cluster.clone(), offer)));
         }
         self.instances.sweep();
     }
 
     fn update_endpoints(&mut self, changed: &Input) {
-        let affected = self.endpoints_where(|assignment| assignment.may_read(changed));
-        if let Some(offers) = &mut self.offers {
-            offers.by_kind[Kind::Endpoints].extend(affected);
+        let Some(Offers { by_kind, .. }) = &mut self.offers else { return };
+        let offered = &mut by_kind[Kind::Endpoints];
+        for assignment in self.assignments.iter().filter(|assignment| assignment.may_read(changed)) {
+            let endpoints = assignment.resolve(&mut Peek(&mut self.instances), &mut self.problems);
+            let offer = endpoints.and_then(|it| offer(self.shared, &it, offered.get(&assignment.cluster)));
+            offered.extend(offer.map(|offer| (assignment.cluster.clone(), offer)));
         }
     }
+}
 
-    /// The current endpoints of some assignments, by cluster.
-    fn endpoints_where(&mut self, is_wanted: impl Fn(&Assignment) -> bool) -> Vec<(String, Offer)> {
-        let Some(offers) = &self.offers else { return Vec::new() };
-        let encoder = &self.shared.encoder;
-        let offered = self.assignments.iter().filter(|assignment| is_wanted(assignment)).filter_map(|assignment| {
-            let endpoints = assignment.resolve(&mut self.instances, &mut self.problems)?;
-            let resource = encoder.encode_once(Kind::Endpoints, endpoints.version(), || endpoints.json()).ok()?;
-            // Only what the client has from an earlier stream can be better than this.
-            let before = || offers.by_kind[Kind::Endpoints].get(&assignment.cluster);
-            let is_provisional = endpoints.is_provisional && before().is_none_or(|offer| offer.is_provisional);
-            Some((assignment.cluster.clone(), Offer { resource, fallback: None, is_provisional }))
-        });
-        offered.collect()
-    }
+fn offer(shared: &Shared, endpoints: &Endpoints<'_>, before: Option<&Offer>) -> Option<Offer> {
+    let resource = shared.encoder.encode_once(Kind::Endpoints, endpoints.version(), || endpoints.json()).ok()?;
+    // Only what the client has from an earlier stream can be better than this.
+    let is_provisional = endpoints.is_provisional && before.is_none_or(|offer| offer.is_provisional);
+    Some(Offer { resource, fallback: None, is_provisional })
 }

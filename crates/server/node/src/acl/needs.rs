@@ -58,6 +58,9 @@ impl Acl {
 
     /// Refuses the queries that are refused as a whole. All others are filtered.
     pub(crate) fn check_query(&self, permissions: &Permissions, query: &Query) -> Decision {
+        if permissions.caller().is_borrower() && !permissions.is_granted_the_catalog() {
+            return Err(Refusal::denied("a borrowed token must be able to read all services and nodes"));
+        }
         match query {
             Query::Key(key) => permissions.require(Resource::Key, Read, key.as_bytes()),
             Query::Keys(prefix) | Query::KeyNames { prefix, .. }

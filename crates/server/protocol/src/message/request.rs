@@ -1,6 +1,6 @@
 //! The layout of requests.
 
-use super::plain::{NEVER_SENT, put_hint, take_hint};
+use super::plain::{NEVER_SENT, put_hint};
 use crate::PoolRequest;
 use crate::caller::Caller;
 use crate::certificates::{Applicant, CertificateNames, LocalKey};
@@ -78,14 +78,27 @@ impl Wire for PoolRequest {
     }
 }
 
+/// Stands in the place of the flag for a node itself.
+const BORROWER: u8 = 2;
+
 impl Wire for Caller {
     fn put(&self, out: &mut Writer<'_>) {
         self.token().unwrap_or("").to_owned().put(out);
-        put_hint(self.is_itself(), out);
+        if self.is_borrower() {
+            out.need(15);
+            out.push(BORROWER);
+        } else {
+            put_hint(self.is_itself(), out);
+        }
     }
 
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let secret = String::take(from)?;
-        Ok(if take_hint(from)? { Self::itself() } else { Self::with_token(&secret) })
+        match if from.knows(5) { from.byte()? } else { 0 } {
+            0 => Ok(Self::with_token(&secret)),
+            1 => Ok(Self::itself()),
+            BORROWER if from.knows(15) => Ok(Self::with_token(&secret).borrowed()),
+            tag => Err(Malformed::Tag(tag)),
+        }
     }
 }

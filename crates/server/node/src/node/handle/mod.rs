@@ -19,7 +19,7 @@ use quorate_protocol::{
     Ask, Body, Call, Caller, ClusterHealth, Permissions, ProposeError, Refusal, Request, Served, Server, Status,
     Upgrade, Waiting, calls,
 };
-use quorate_state::{FORMAT_OF_FEDERATION, Operation, Response};
+use quorate_state::{FORMAT_OF_FEDERATION, FORMAT_OF_VIRTUAL_IPS, Operation, Response};
 
 use crate::acl::Acl;
 use crate::acl::limits::RequestLimits;
@@ -115,6 +115,11 @@ impl Handle {
     pub fn has_older_servers(&self) -> bool {
         let route = self.0.role.router().route();
         route.target().is_some() && route.format() < FORMAT_OF_FEDERATION
+    }
+
+    /// Whether all of this datacenter's servers know [borrowed tokens](quorate_protocol::Caller::borrowed).
+    pub fn may_borrow_tokens(&self) -> bool {
+        !self.uses_consul_servers() && self.0.role.router().format_on_demand() >= FORMAT_OF_VIRTUAL_IPS
     }
 
     /// Reserves a blocking-query slot for a request that waits on something other than the node's state.

@@ -39,6 +39,13 @@ fn messages_of_version_1_are_written_as_before() {
 }
 
 #[test]
+fn an_older_server_never_takes_a_borrowed_token_for_an_ordinary_one() {
+    let request = Request::by(crate::Caller::with_token("s").borrowed(), Body::Counts);
+    assert_eq!(decode_request(&encode_request(&request, 15).unwrap()), Ok((request.clone(), 15)));
+    assert!(matches!(encode_request(&request, 14), Err(Unsendable::NeedsNewerFormat(_))));
+}
+
+#[test]
 fn requests_of_version_1_are_read_as_before() {
     for (name, request) in requests() {
         let bytes = fixture(FIXTURES, "request", &name);
