@@ -1,6 +1,7 @@
 """What holds for all pages."""
 
 import gzip
+import os
 import re
 
 import pytest
@@ -13,6 +14,13 @@ SECTIONS = ["", "services", "nodes", "kv", "locks", "servers", "datacenters", "a
 CONNECT = ["connect", "connect/graph", "connect/check", "connect/config", "connect/ca"]
 
 
+@pytest.mark.parametrize("name", PAGES)
+def test_page_opens(tab, name):
+    tab.open(PAGES[name][0])
+    tab.sees(PAGES[name][1])
+
+
+@pytest.mark.skipif(not os.environ.get("LONG"), reason="axe-core takes minutes for all pages")
 @pytest.mark.parametrize("name", PAGES)
 def test_page_is_accessible_in_both_themes_and_fits_a_phone(tab, name):
     tab.open(PAGES[name][0])

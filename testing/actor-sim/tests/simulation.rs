@@ -60,6 +60,7 @@ fn a_deployment_and_an_outage_pass() {
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn a_build_that_changes_the_unit_of_a_stored_field_is_caught() {
     is_caught("changed-unit", "acknowledged-writes", "intact");
 }
@@ -79,47 +80,56 @@ fn a_seed_gives_the_same_run_with_and_without_logs() {
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn a_journal_that_ignores_the_fence_is_caught() {
     is_caught("unfenced", "one-writer", "only-cuts");
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn a_journal_that_loses_writes_is_caught() {
     is_caught("forgetful", "acknowledged-writes", "intact");
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn stale_reads_of_the_register_are_caught() {
     is_caught("stale-reads", "one-activation", "only-cuts");
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn a_swap_that_ignores_the_version_is_caught() {
     is_caught("blind-swap", "same-views", "intact");
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn a_lease_that_is_longer_than_the_others_think_is_caught() {
     is_caught("long-lease", "one-activation", "only-cuts");
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn a_member_that_exits_without_leaving_is_caught() {
     is_caught("abrupt-leave", "nothing-lost", "intact");
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn a_block_that_does_not_end_is_caught() {
     is_caught("endless-block", "recovery", "intact");
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn a_stash_that_stays_behind_is_caught() {
     is_caught("private-stash", "nothing-lost", "intact");
     is_caught("private-stash", "tells-survive", "intact");
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn a_stash_that_is_overtaken_is_caught() {
     is_caught("resent-stash", "in-order", "intact");
 }

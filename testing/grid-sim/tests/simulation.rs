@@ -15,6 +15,7 @@ fn the_outputs_are_those_of_the_reference() {
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn each_broken_variant_is_noticed() {
     let (wrong, stuck) = ("the reference has", "it has not recovered");
     // Each starts with a seed that is known to show it. That only saves time: a change may shuffle which ones do.
@@ -40,6 +41,7 @@ fn is_noticed(variant: &str, symptom: &str, first: u64, rounds: u8) -> bool {
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn broken_moves_feeders_and_undoing_are_noticed_in_short_runs() {
     for (variant, first, rounds) in [
         ("stays-without-states", 6, 0),

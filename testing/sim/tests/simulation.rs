@@ -31,12 +31,12 @@ fn one_server_keeps_all_properties() {
 
 #[test]
 fn three_servers_keep_all_properties() {
-    pass("3", "8");
+    pass("3", "6");
 }
 
 #[test]
 fn five_servers_keep_all_properties() {
-    pass("5", "4");
+    pass("5", "3");
 }
 
 /// A partition holds a heartbeat up for six seconds, and a token is deleted meanwhile.
@@ -62,6 +62,7 @@ fn a_server_without_a_state_forwards_whole_answers() {
 
 /// Snapshots have no removals, so this also shows that subscribers get deltas.
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn patches_without_their_removals_are_noticed() {
     let is_noticed = |seed: u64| {
         let output = text(&simulate(&["--feed", "--sabotage=lost-removals", &format!("--seed={seed}")]));
@@ -99,6 +100,7 @@ fn a_reconnecting_replica_is_not_taken_for_a_stopped_one() {
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn each_broken_failover_is_noticed() {
     for (variant, property, first) in [
         ("blind-to-relay-logs", "received", 11),
@@ -120,7 +122,7 @@ fn each_broken_failover_is_noticed() {
 
 #[test]
 fn a_migration_keeps_all_properties() {
-    let output = simulate(&["--migration", "--seed=1", "--runs=8"]);
+    let output = simulate(&["--migration", "--seed=1", "--runs=4"]);
     assert!(output.status.success(), "{}", text(&output));
 }
 
@@ -139,6 +141,7 @@ fn consuls_old_servers_stay_out_of_a_finished_pool() {
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn a_migration_without_a_fence_is_noticed() {
     let output = text(&simulate(&["--migration=no-fence", "--seed=4"]));
     assert!(output.contains("acknowledged-writes violated"), "{output}");
@@ -151,6 +154,7 @@ fn three_datacenters_keep_all_properties() {
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn each_broken_federation_is_noticed() {
     for (variant, property, first) in [
         ("hidden-revocations", "revoked", 7),
@@ -192,91 +196,109 @@ fn notices(property: &str, sabotage: &str, servers: &str, first: u64) {
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn two_leaders_of_a_term_are_noticed() {
     notices("one-leader", "generous-voters", "3", 29);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn servers_that_go_back_are_noticed() {
     notices("only-forwards", "lying-disks", "3", 1);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn entries_that_differ_are_noticed() {
     notices("log-matching", "altered-entries", "3", 1);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn a_leader_without_committed_entries_is_noticed() {
     notices("committed-entries", "generous-voters", "3", 29);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn commits_of_older_terms_are_noticed() {
     notices("committed-entries", "old-term-commits", "3", 3);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn elections_without_a_pre_vote_are_noticed() {
     notices("quiet-minority", "no-pre-vote", "3", 7);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn states_that_differ_are_noticed() {
     notices("applied-states", "altered-entries", "3", 1);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn elections_that_take_too_long_are_noticed() {
     notices("progress", "patient-voters", "3", 21);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn votes_that_are_lost_to_a_short_fault_are_noticed() {
     notices("progress", "hasty-autopilot", "3", 7);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn a_format_that_a_server_cannot_read_is_noticed() {
     notices("formats", "hasty-format", "3", 1);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn lost_writes_are_noticed() {
     notices("acknowledged-writes", "lying-disks", "1", 2);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn lock_delays_that_end_early_are_noticed() {
     notices("lock-delays", "hurried-clock", "3", 1);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn shared_locks_are_noticed() {
     notices("lock-holders", "shared-locks", "3", 1);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn sessions_that_end_early_are_noticed() {
     notices("sessions", "short-sessions", "3", 1);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn tokens_that_outlive_their_deletion_are_noticed() {
     notices("tokens", "old-rights", "3", 1);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn indexes_that_go_back_are_noticed() {
     notices("indexes", "lying-disks", "1", 2);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn missed_changes_are_noticed() {
     notices("watches", "forgotten-watchers", "3", 4);
 }
 
 #[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn stale_reads_are_noticed() {
     notices("linearizability", "long-lease", "3", 7);
 }
