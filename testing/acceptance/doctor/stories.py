@@ -436,8 +436,6 @@ def a_cluster_is_upgraded_and_goes_back(site: Site) -> None:
         server.restart()
         client.await_writes()
     client.expect("upgrade-not-finalized")
-    assert "Finalized the upgrade" in client.succeed("operator upgrade finalize")
-    client.expect()
     client.back_up()
     for server in servers:
         assert (server.data / "last-backup").exists()
@@ -445,6 +443,13 @@ def a_cluster_is_upgraded_and_goes_back(site: Site) -> None:
         server.restart()
     client.back_up()
     client.expect("not-examined", "mixed-builds", saying=("of s1, s2 and s3",))
+    for server in servers:
+        server.use_binary(QUORATE_BIN)
+        server.restart()
+        client.await_writes()
+    client.expect("upgrade-not-finalized")
+    assert "Finalized the upgrade" in client.succeed("operator upgrade finalize")
+    client.expect()
 
 
 def a_datacenter_of_the_previous_release_is_told_to_upgrade(site: Site) -> None:

@@ -155,7 +155,7 @@ fn a_gateway_that_requires_an_extension_has_no_listeners() {
 #[test]
 fn an_upstream_in_a_peer_gets_no_listener() {
     let upstream = json!({"DestinationName": "db", "DestinationPeer": "other", "LocalBindPort": 1});
-    let plan = plan(json!({"Upstreams": [upstream]}), |_| None);
+    let plan = plan_of("connect-proxy", &json!({"DestinationServiceName": "web", "Upstreams": [upstream]}), |_| None);
     assert_eq!((of_kind(&plan, Kind::Listener).len(), plan.problems.len()), (1, 1));
 }
 
