@@ -6,26 +6,23 @@ mod subscriptions;
 mod tokens;
 
 use std::collections::HashMap;
-use std::pin::pin;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
 use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
 use quorate_node::Handle;
 use quorate_protocol::{Caller, ConfigQuery, Denial, Permissions, Refusal, Wait};
 use quorate_state::Index;
 use serde_json::Value;
-use tokio::sync::{Semaphore, SemaphorePermit, watch};
-use tokio::task::coop::unconstrained;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::read::has_invalid_filter;
-use self::room::{Allowance, QUERIES_OF_CLIENT_MAX, Room};
+use self::room::{Allowance, Permit, QUERIES_OF_CLIENT_MAX, Room};
 pub(crate) use self::subscriptions::{Changed, Peek, Subscriptions};
 use self::tokens::Tokens;
-pub(crate) use self::tokens::{Sharing, Token};
+pub(crate) use self::tokens::{Scope, Token};
 use crate::inputs::{Data, Input, Known};
 
 /// How many queries about config entries may be on their way without waiting for a change. A gateway that starts has
@@ -41,8 +38,16 @@ const RETRY_MAX: Duration = Duration::from_secs(5);
 /// How often prepared queries and the list of datacenters are read, since they can't wait for a change.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// An input, and the token that it is read for. It has none if it is for all streams that share.
-type Key = (Option<Caller>, Input);
+/// For whom an input is read.
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum Readers {
+    /// All streams that share.
+    All,
+    /// Those with this token, while its rules have this digest.
+    Token(Caller, Option<[u8; 32]>),
+}
+
+type Key = (Readers, Input);
 
 /// The inputs that some stream needs.
 pub(crate) struct Followed {
@@ -71,7 +76,7 @@ impl Followed {
         // Otherwise no server has answered, and `down_policy` says nothing about the token.
         if permissions.accessor().is_some() {
             let shares = permissions.is_granted_the_catalog() && self.node.may_borrow_tokens();
-            token.set(if shares { Sharing::Yes } else { Sharing::No });
+            token.set(Scope { shares, rules: permissions.rules_digest().copied() });
         }
     }
 
@@ -86,25 +91,48 @@ impl Followed {
         }
     }
 
-    fn subscribe(self: &Arc<Self>, token: &Token, sharing: Sharing, input: &Input) -> watch::Receiver<Known> {
-        let is_shared = sharing == Sharing::Yes && self.is_shareable(input);
-        let key = ((!is_shared).then(|| token.caller.clone()), input.clone());
+    /// A query counts against the token that asked first. A shared one never waits for room, because then one token could
+    /// hold up the others.
+    fn subscribe(self: &Arc<Self>, token: &Token, scope: Scope, input: &Input) -> watch::Receiver<Known> {
         let mut table = self.table.lock().or_abort();
-        if let Some(known) = table.get(&key) {
+        let own = (Readers::Token(token.caller.clone(), scope.rules), input.clone());
+        let shared = (scope.shares && self.is_shareable(input)).then(|| (Readers::All, input.clone()));
+        if let Some(known) = table.get(shared.as_ref().unwrap_or(&own)) {
             return known.subscribe();
         }
-        let (sender, known) = watch::channel(Known::Pending);
-        table.insert(key.clone(), sender.clone());
-        self.host.spawn(self.clone().follow_while_needed(key, token.allowance.clone(), sender));
-        known
+        let permit = shared.as_ref().and_then(|_| self.room.try_admit(&token.allowance));
+        let key = shared.filter(|_| permit.is_some()).unwrap_or(own);
+        let start = |key: &Key| {
+            let known = watch::Sender::new(Known::Pending);
+            self.host.spawn(self.clone().follow_while_needed(
+                key.clone(),
+                permit,
+                token.allowance.clone(),
+                known.clone(),
+            ));
+            known
+        };
+        table.entry(key).or_insert_with_key(start).subscribe()
     }
 
-    /// The query counts against the token that asked first.
-    async fn follow_while_needed(self: Arc<Self>, key: Key, allowance: Allowance, known: watch::Sender<Known>) {
+    async fn follow_while_needed(
+        self: Arc<Self>,
+        key: Key,
+        mut permit: Option<Permit>,
+        allowance: Allowance,
+        known: watch::Sender<Known>,
+    ) {
         loop {
+            let follow = async {
+                // Certificates wait in the agent.
+                if permit.is_none() && !matches!(key.1, Input::Roots | Input::Leaf(..)) {
+                    permit = self.admit(&allowance, &known).await;
+                }
+                self.follow(&key, &known).await;
+            };
             tokio::select! {
                 () = known.closed() => {}
-                () = self.follow(&key, &allowance, &known) => {}
+                () = follow => {}
             }
             let mut table = self.table.lock().or_abort();
             if known.is_closed() {
@@ -114,19 +142,16 @@ impl Followed {
         }
     }
 
-    async fn follow(&self, (owner, input): &Key, allowance: &Allowance, known: &watch::Sender<Known>) {
-        // Certificates wait in the agent.
-        let _permit =
-            if matches!(input, Input::Roots | Input::Leaf(..)) { None } else { self.admit(allowance, known).await };
+    async fn follow(&self, (readers, input): &Key, known: &watch::Sender<Known>) {
         let mut seen = None;
         let mut lender = Weak::new();
         let mut retry = RETRY_MIN;
         loop {
             let began = Instant::now();
             let wait = seen.map(|seen| Wait { seen, at_most: self.host.random.jittered(WAIT) });
-            let read = match owner {
-                Some(caller) => self.read(caller, input, wait).await,
-                None => Box::pin(self.read_for_all(&mut lender, input, wait)).await,
+            let read = match readers {
+                Readers::Token(caller, _) => self.read(caller, input, wait).await,
+                Readers::All => Box::pin(self.read_for_all(&mut lender, input, wait)).await,
             };
             let (index, new) = match read {
                 Ok((index, new)) => (Some(index.max(1)), new),
@@ -162,8 +187,8 @@ impl Followed {
         loop {
             let caller = self.tokens.borrow(lender).ok_or_else(Refusal::stopping)?;
             match self.read(&caller, input, wait).await {
-                // A migration was taken back meanwhile, and Consul's servers may have filtered the answer.
-                Ok(_) if self.node.uses_consul_servers() => Tokens::exclude(lender),
+                // A server has gone back to an earlier release or to Consul, which doesn't know borrowed tokens.
+                _ if !self.node.may_borrow_tokens() => self.tokens.stop_sharing(),
                 Ok(read) => return Ok(read),
                 Err(refusal) if refusal.is_lasting_denial() => Tokens::exclude(lender),
                 Err(refusal) => {
@@ -175,19 +200,13 @@ impl Followed {
     }
 
     /// Waits until there is room for one more query. Meanwhile its input is unavailable.
-    async fn admit<'a>(
-        &'a self,
-        allowance: &'a Allowance,
-        known: &watch::Sender<Known>,
-    ) -> Option<[SemaphorePermit<'a>; 2]> {
-        // Tokio's budget could make a free permit look taken.
-        let mut admitted = pin!(unconstrained(self.room.admit(allowance)));
-        if let Some(permits) = admitted.as_mut().now_or_never() {
-            return permits;
+    async fn admit(&self, allowance: &Allowance, known: &watch::Sender<Known>) -> Option<Permit> {
+        if let Some(permit) = self.room.try_admit(allowance) {
+            return Some(permit);
         }
         let reason = format!("the proxies of a client agent may depend on at most {QUERIES_OF_CLIENT_MAX} queries");
         known.send_replace(Known::Unavailable(reason));
-        admitted.await
+        self.room.admit(allowance).await
     }
 
     /// Consul's servers before 1.10 refuse the kind `mesh`, with an error like any other.

@@ -7,7 +7,7 @@ use futures_util::stream::{self, AbortHandle, BoxStream, SelectAll};
 use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::sync::watch;
 
-use super::{Followed, Sharing, Token};
+use super::{Followed, Scope, Token};
 use crate::inputs::{Input, Known, Source};
 
 /// How many inputs one plan, or its endpoints, may have. A gateway has several for each of its services.
@@ -16,7 +16,7 @@ const INPUTS_MAX: usize = 16_384;
 pub(crate) struct Subscriptions<'a> {
     followed: &'a Arc<Followed>,
     token: &'a Token,
-    sharing: Sharing,
+    scope: Scope,
     inputs: HashMap<Arc<Input>, Subscription>,
     /// Names an input each time that it changes.
     changes: SelectAll<BoxStream<'static, Arc<Input>>>,
@@ -57,8 +57,8 @@ impl Source for Subscriptions<'_> {
 }
 
 impl<'a> Subscriptions<'a> {
-    pub(crate) fn new(followed: &'a Arc<Followed>, token: &'a Token, sharing: Sharing) -> Self {
-        Self { followed, token, sharing, inputs: HashMap::new(), changes: SelectAll::new() }
+    pub(crate) fn new(followed: &'a Arc<Followed>, token: &'a Token, scope: Scope) -> Self {
+        Self { followed, token, scope, inputs: HashMap::new(), changes: SelectAll::new() }
     }
 
     fn read(&mut self, input: &Input, take: fn(&mut watch::Receiver<Known>) -> Known) -> Known {
@@ -74,7 +74,7 @@ impl<'a> Subscriptions<'a> {
     }
 
     fn subscribe(&mut self, input: Arc<Input>) {
-        let known = self.followed.subscribe(self.token, self.sharing, &input);
+        let known = self.followed.subscribe(self.token, self.scope, &input);
         let changes = stream::unfold((known.clone(), input.clone()), async |(mut known, input)| {
             known.changed().await.ok()?;
             Some((input.clone(), (known, input)))

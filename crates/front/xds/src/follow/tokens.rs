@@ -17,11 +17,13 @@ use super::room::Allowance;
 /// How long a token shares nothing after a server has refused it. That outlasts this agent's cached copy, by default.
 const EXCLUSION: Duration = Duration::from_mins(1);
 
-/// Whether a stream takes part in the shared queries.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Sharing {
-    Yes,
-    No,
+/// What decides which queries a stream gets.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Scope {
+    /// Whether it takes part in the shared queries.
+    pub(super) shares: bool,
+    /// A digest of its token's rules. New rules get new queries, because Consul's servers don't end a wait for them.
+    pub(super) rules: Option<[u8; 32]>,
 }
 
 /// The token of one stream.
@@ -29,18 +31,22 @@ pub(crate) struct Token {
     pub(crate) caller: Caller,
     /// Streams with the same token have the same one.
     pub(super) allowance: Allowance,
-    sharing: watch::Sender<Sharing>,
+    scope: watch::Sender<Scope>,
     excluded_until: Mutex<Instant>,
 }
 
 impl Token {
-    pub(crate) fn sharing(&self) -> watch::Receiver<Sharing> {
-        self.sharing.subscribe()
+    pub(crate) fn scope(&self) -> watch::Receiver<Scope> {
+        self.scope.subscribe()
     }
 
-    pub(super) fn set(&self, sharing: Sharing) {
-        let new = if Instant::now() < *self.excluded_until.lock().or_abort() { Sharing::No } else { sharing };
-        self.sharing.send_if_modified(|old| std::mem::replace(old, new) != new);
+    pub(super) fn set(&self, mut new: Scope) {
+        new.shares &= Instant::now() >= *self.excluded_until.lock().or_abort();
+        self.scope.send_if_modified(|old| std::mem::replace(old, new) != new);
+    }
+
+    fn stop_sharing(&self) {
+        self.scope.send_if_modified(|scope| std::mem::take(&mut scope.shares));
     }
 }
 
@@ -56,7 +62,7 @@ impl Tokens {
         let token = Arc::new(Token {
             caller,
             allowance: same.map(|token| token.allowance.clone()).unwrap_or_default(),
-            sharing: watch::Sender::new(Sharing::No),
+            scope: watch::Sender::default(),
             excluded_until: Mutex::new(Instant::now()),
         });
         all.push_front(Arc::downgrade(&token));
@@ -68,7 +74,7 @@ impl Tokens {
     pub(super) fn borrow(&self, lender: &mut Weak<Token>) -> Option<Caller> {
         let all = self.0.lock().or_abort();
         let mut candidates = std::iter::once(&*lender).chain(&*all).filter_map(Weak::upgrade);
-        let token = candidates.find(|token| *token.sharing.borrow() == Sharing::Yes)?;
+        let token = candidates.find(|token| token.scope.borrow().shares)?;
         *lender = Arc::downgrade(&token);
         Some(token.caller.borrowed())
     }
@@ -77,8 +83,13 @@ impl Tokens {
     pub(super) fn exclude(lender: &Weak<Token>) {
         if let Some(token) = lender.upgrade() {
             *token.excluded_until.lock().or_abort() = Instant::now() + EXCLUSION;
-            token.set(Sharing::No);
+            token.stop_sharing();
         }
+    }
+
+    /// Has all streams read for themselves, until their tokens are reviewed again.
+    pub(super) fn stop_sharing(&self) {
+        self.0.lock().or_abort().iter().filter_map(Weak::upgrade).for_each(|token| token.stop_sharing());
     }
 
     /// Makes a token the last choice. A failure may be due to it, such as a rate limit.

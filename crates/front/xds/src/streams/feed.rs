@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::Shared;
 use crate::call::Status;
-use crate::follow::{Changed, Peek, Sharing, Subscriptions, Token};
+use crate::follow::{Changed, Peek, Scope, Subscriptions, Token};
 use crate::inputs::{Input, Source};
 use crate::plan::{Assignment, Draft, Endpoints, Plan, denying_filter};
 use crate::resources::{Kind, Offer, Offers};
@@ -21,7 +21,7 @@ const WORK_WITHOUT_REST_MAX: Duration = Duration::from_millis(10);
 pub(super) struct Feed<'a> {
     shared: &'a Shared,
     token: &'a Token,
-    sharing: watch::Receiver<Sharing>,
+    scope: watch::Receiver<Scope>,
     /// The inputs of the plan, and those of its endpoints.
     settings: Subscriptions<'a>,
     instances: Subscriptions<'a>,
@@ -41,13 +41,13 @@ pub(super) struct Feed<'a> {
 
 impl<'a> Feed<'a> {
     pub(super) fn new(shared: &'a Shared, token: &'a Token) -> Self {
-        let sharing = token.sharing();
-        let now = *sharing.borrow();
+        let scope = token.scope();
+        let now = *scope.borrow();
         let subscriptions = || Subscriptions::new(&shared.followed, token, now);
         Self {
             shared,
             token,
-            sharing,
+            scope,
             settings: subscriptions(),
             instances: subscriptions(),
             needs_plan: true,
@@ -81,14 +81,14 @@ impl<'a> Feed<'a> {
         tokio::select! {
             () = settings => self.needs_plan = true,
             changed = self.instances.changed() => self.changed_instances = Some(changed),
-            Ok(()) = self.sharing.changed() => self.subscribe_again(),
+            Ok(()) = self.scope.changed() => self.subscribe_again(),
         }
     }
 
-    /// Starts over with the queries that the token is due now. The client keeps what it has until those are answered.
+    /// Starts over with the queries for the token's new scope. The client keeps what it has until those are answered.
     fn subscribe_again(&mut self) {
-        let Self { sharing, settings, instances, .. } = Self::new(self.shared, self.token);
-        self.sharing = sharing;
+        let Self { scope, settings, instances, .. } = Self::new(self.shared, self.token);
+        self.scope = scope;
         self.settings = settings;
         self.instances = instances;
         self.needs_plan = true;
