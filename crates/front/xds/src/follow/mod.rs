@@ -30,6 +30,8 @@ use crate::inputs::{Data, Input, Known};
 const FIRST_READS_MAX: usize = 16;
 /// How long to wait for a change before asking again.
 const WAIT: Duration = Duration::from_mins(10);
+/// Consul's servers don't end a wait when a token's rules change, and this agent may not notice a brief change.
+const WAIT_AT_CONSUL: Duration = Duration::from_mins(1);
 /// The least time between two queries. Changes within it are sent together.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 /// The pauses after failures grow from the first to the second.
@@ -148,7 +150,8 @@ impl Followed {
         let mut retry = RETRY_MIN;
         loop {
             let began = Instant::now();
-            let wait = seen.map(|seen| Wait { seen, at_most: self.host.random.jittered(WAIT) });
+            let at_most = if self.node.uses_consul_servers() { WAIT_AT_CONSUL } else { WAIT };
+            let wait = seen.map(|seen| Wait { seen, at_most: self.host.random.jittered(at_most) });
             let read = match readers {
                 Readers::Token(caller, _) => self.read(caller, input, wait).await,
                 Readers::All => Box::pin(self.read_for_all(&mut lender, input, wait)).await,
