@@ -77,9 +77,10 @@ class Member:
         log = self.log.read_text(errors="replace")
         denials = log.count("Node info update blocked by ACLs")
         if denials > self.denials and "ACL policies: The ACL system is currently in legacy mode" in log:
-            self.denials = denials
-            for token in ("unknown", self.settings["acl"]["tokens"]["agent"]):
-                self.request("PUT", "agent/token/agent", {"Token": token})
+            tokens = ("unknown", self.settings["acl"]["tokens"]["agent"])
+            # Until the policies are there, this is denied too.
+            if [self.request("PUT", "agent/token/agent", {"Token": token})[0] for token in tokens] == [200, 200]:
+                self.denials = denials
 
     def logs(self, text: str) -> None:
         """Waits until the log contains the text."""

@@ -1,14 +1,22 @@
 //! Queries about nodes and services.
 
+use std::ops::Range;
+use std::sync::Arc;
+
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
+use quorate_mesh::remote::Release;
 use quorate_protocol::{Answer, Answered, Ask, Body, NodeMeta, NodeServices, Query, Refusal, Tags, Waiting, calls};
+use quorate_state::{Service, is_virtual_ip_tag};
 
 use super::arguments::{filter, node_meta, required, tags};
 use super::results::{self, list};
 use crate::fields::Fields;
 use crate::serve::context::{Context, Outcome, Output};
 use crate::serve::entries;
+
+/// These agents take a virtual IP for a difference from their own copy, and would register a proxy again at every sync.
+const BEFORE_VIRTUAL_IPS: Range<Release> = [1, 0, 0]..[1, 11, 0];
 
 pub(super) async fn datacenters(context: &Context, _: &Value<'_>) -> Outcome {
     datacenter_names(context).await.map(Output::of)
@@ -79,12 +87,26 @@ pub(super) async fn node_service_list(context: &Context, arguments: &Value<'_>) 
 async fn services_of_node(context: &Context, arguments: &Value<'_>, services: fn(&NodeServices) -> Fields) -> Outcome {
     let query = Query::NodeServices { node: required(arguments, "Node", "node")?, filter: filter(arguments) };
     let datacenter = context.datacenter().to_owned();
+    let answered = ask_with_defaults(context, arguments, query).await?;
+    let has_virtual_ip = |service: &Arc<Service>| service.tagged_addresses.keys().any(|tag| is_virtual_ip_tag(tag));
+    let hides_virtual_ips = answered.content().node_services()?.iter().flat_map(|it| &it.services).any(has_virtual_ip)
+        && BEFORE_VIRTUAL_IPS.contains(&context.release());
     let result = move |answer: &Answer| {
-        let found = answer.node_services()?;
-        let found = found.as_ref().map(|found| services(found).with("Node", entries::node(&found.node, &datacenter)));
+        let found = answer.node_services()?.as_ref().map(|found| {
+            let fields = if hides_virtual_ips { services(&without_virtual_ips(found)) } else { services(found) };
+            fields.with("Node", entries::node(&found.node, &datacenter))
+        });
         Ok(Fields::new().with("NodeServices", found))
     };
-    context.encode(ask_with_defaults(context, arguments, query).await?, result).await
+    context.encode(answered, result).await
+}
+
+fn without_virtual_ips(found: &NodeServices) -> NodeServices {
+    let mut found = found.clone();
+    for service in &mut found.services {
+        Arc::make_mut(service).tagged_addresses.retain(|tag, _| !is_virtual_ip_tag(tag));
+    }
+    found
 }
 
 /// Asks for instances, and merges the central defaults into proxies if the call wants that.
