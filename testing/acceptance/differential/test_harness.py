@@ -168,7 +168,7 @@ class WakeUps(unittest.TestCase):
         both = Both(*sides)
         watcher = FakeWatcher(*subject)
         watcher.seconds = seconds
-        both._judge(FakeWatcher(*reference), watcher, "PUT /v1/kv/a", must_wake)
+        both._judge(FakeWatcher(*reference), watcher, "PUT /v1/kv/a", must_wake, View())
         return [found.subject for found in both.outcomes[0].disagreements]
 
     def test_a_missed_change(self):
