@@ -1,12 +1,13 @@
 //! Answers about the whole catalog. Where Consul has no call for one, the catalog is fetched and evaluated here.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_protocol::{
-    Answer, Answered, Ask, Caller, Evaluator, FilterText, Overview, Permissions, Query, Refusal, Site, Summary,
-    SummaryQuery, Tally,
+    Answer, Answered, Ask, Caller, Evaluator, FilterText, Overview, Permissions, Query, Refusal, ServiceSummary, Site,
+    Summary, SummaryQuery, Tally,
 };
 use quorate_state::{Check, Node, Record, Service, State};
 
@@ -16,6 +17,7 @@ use super::operator;
 use super::read::{Read, derived};
 use crate::call::Call;
 use crate::error::Error;
+use crate::fields::Fields;
 
 pub(super) async fn summary(call: &Call, query: &SummaryQuery, ask: &Ask) -> Result<Answered, Error> {
     let read = match query {
@@ -23,7 +25,8 @@ pub(super) async fn summary(call: &Call, query: &SummaryQuery, ask: &Ask) -> Res
         SummaryQuery::Node(node) => nodes("Internal.NodeInfo").with("Node", &**node),
         SummaryQuery::Services(filter) => {
             let of_all = Query::Summary(SummaryQuery::Services(FilterText::default()));
-            return evaluate(call, of_all, all_instances().filter(filter), ask).await;
+            let services = evaluate(call, of_all, all_instances().filter(filter), ask).await?;
+            return with_gateways(call, &services, ask).await;
         }
         SummaryQuery::Overview => match overview().ask(call, ask).await {
             Err(error) if error.is_unknown_method() => return count(call, ask).await,
@@ -39,6 +42,24 @@ pub(super) async fn summary(call: &Call, query: &SummaryQuery, ask: &Ask) -> Res
         }),
     };
     read.ask(call, ask).await
+}
+
+/// Asks for the links of each gateway among the services.
+async fn with_gateways(call: &Call, services: &Answered, ask: &Ask) -> Result<Answered, Error> {
+    let Answer::Summary(Summary::Services(rows)) = &services.answer.answer else {
+        return Err(Refusal::wrong_reply().into());
+    };
+    let mut links = BTreeMap::new();
+    for gateway in rows.iter().filter(|row| row.is_linking()) {
+        let arguments = Fields::new().with("ServiceName", &*gateway.name);
+        let returned = call.query("Catalog.GatewayServices", arguments, ask.consistency, None).await?;
+        let names = |result: &Value<'_>| {
+            Ok(Vec::from_iter(list(result, "Services").map(|it| field(field(it, "Service"), "Name").text())))
+        };
+        links.insert(&*gateway.name, call.decode(returned, names).await?);
+    }
+    let rows = ServiceSummary::with_gateways(rows.clone(), |gateway| links.get(gateway).cloned().unwrap_or_default());
+    Ok(derived(services, Answer::Summary(Summary::Services(rows))))
 }
 
 /// The names of services, if the servers may ignore the filter.

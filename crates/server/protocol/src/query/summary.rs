@@ -1,10 +1,10 @@
 //! Queries that sum up the catalog, as a web UI and `operator/usage` ask them, and their answers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::AddAssign;
 use std::sync::Arc;
 
-use quorate_state::{CheckStatus, Topic};
+use quorate_state::{CheckStatus, INGRESS_GATEWAY, TERMINATING_GATEWAY, Topic};
 
 use super::NodeEntries;
 use super::select::FilterText;
@@ -69,6 +69,32 @@ pub struct ServiceSummary {
     pub links: usize,
     /// Whether it has instances, and a gateway with instances leads to it.
     pub has_gateway: bool,
+}
+
+impl ServiceSummary {
+    /// Whether it is a gateway that can have links to services.
+    pub fn is_linking(&self) -> bool {
+        [INGRESS_GATEWAY, TERMINATING_GATEWAY].contains(&&*self.kind)
+    }
+
+    /// Notes which of these services are gateways, and which they lead to. Rows that say so already stay shared.
+    pub fn with_gateways(mut rows: Vec<Arc<Self>>, linked_to: impl Fn(&str) -> Vec<String>) -> Vec<Arc<Self>> {
+        let mut counts = BTreeMap::new();
+        let mut linked = BTreeSet::new();
+        for gateway in rows.iter().filter(|row| row.is_linking()) {
+            let names = linked_to(&gateway.name);
+            counts.insert(gateway.name.clone(), names.len());
+            linked.extend(names);
+        }
+        for row in &mut rows {
+            let links = counts.get(&row.name).copied().unwrap_or(0);
+            let has_gateway = !row.nodes.is_empty() && linked.contains(&row.name);
+            if (row.links, row.has_gateway) != (links, has_gateway) {
+                *row = Arc::new(Self { links, has_gateway, ..Self::clone(row) });
+            }
+        }
+        rows
+    }
 }
 
 /// How healthy the catalog is. A node or an instance is as healthy as the worst of its own checks.

@@ -1,13 +1,15 @@
 //! Answers about the whole catalog, from which agents make the pages of the web UI.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_protocol::{
-    Answer, Answered, FilterText, Indexed, Query, Refusal, Summary, SummaryQuery, Tally, instances_on,
+    Answer, Answered, ConfigQuery, FilterText, Indexed, Query, Refusal, Summary, SummaryQuery, Tally, instances_on,
 };
+use quorate_state::{INGRESS_GATEWAY, TERMINATING_GATEWAY};
+use serde_json::Value as Json;
 
 use super::arguments::{filter, names_peer};
 use super::results::{self, list};
@@ -43,7 +45,23 @@ pub(super) async fn instances(context: &Context, arguments: &Value<'_>) -> Outco
         Ok(Indexed::new(all.index, Answer::Health(instances)).filtered(all.is_filtered))
     };
     let selected = context.node().workers().run(select).await??.counted(context.node().workers().account());
-    results::encode(context, Answered::new(Arc::new(selected), freshness)).await
+    let links = links_of_gateways(context, &selected.answer).await?;
+    let datacenter = context.datacenter().to_owned();
+    let result = move |answer: &Answer| Ok(results::usual(answer, &datacenter)?.with("Gateways", links));
+    context.encode(Answered::new(Arc::new(selected), freshness), result).await
+}
+
+/// The links to services of the gateways among some instances.
+async fn links_of_gateways(context: &Context, instances: &Answer) -> Result<Vec<Json>, Refusal> {
+    let Answer::Health(instances) = instances else { return Err(Refusal::wrong_reply()) };
+    let gateways = instances.iter().filter(|it| [INGRESS_GATEWAY, TERMINATING_GATEWAY].contains(&&*it.service.kind));
+    let names = BTreeSet::from_iter(gateways.map(|it| it.service.name.clone()));
+    let mut links = Vec::new();
+    for name in names {
+        let answered = context.without_wait().ask(ConfigQuery::GatewayServices(name).into()).await?;
+        links.extend(quorate_json::from_str::<Vec<Json>>(answered.content().json()?).unwrap_or_default());
+    }
+    Ok(links)
 }
 
 pub(super) async fn overview(context: &Context, _: &Value<'_>) -> Outcome {

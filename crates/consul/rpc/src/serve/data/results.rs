@@ -20,7 +20,7 @@ pub(super) async fn encode(context: &Context, answered: Answered) -> Outcome {
     context.encode(answered, move |answer| usual(answer, &datacenter)).await
 }
 
-fn usual(answer: &Answer, datacenter: &str) -> Result<Fields, Refusal> {
+pub(super) fn usual(answer: &Answer, datacenter: &str) -> Result<Fields, Refusal> {
     let result = Fields::new();
     Ok(match answer {
         Answer::Keys(keys) => result.with("Entries", list(keys, |(name, entry)| key(name, entry, ValueShown::Yes))),

@@ -8,9 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_filter::{self as schema, OverBudget, Schema};
-use quorate_state::{
-    Check, CheckStatus, INGRESS_GATEWAY, Node, OnNode, SERVER_SERVICE, Service, State, TERMINATING_GATEWAY,
-};
+use quorate_state::{Check, CheckStatus, Node, OnNode, SERVER_SERVICE, Service, State};
 
 use super::NodeEntries;
 use super::room::{Room, TooCostly};
@@ -88,24 +86,12 @@ impl<'a> Summarizer<'a> {
         Ok(found)
     }
 
-    /// Notes which of these services are gateways, and which they lead to. Rows that say so already stay shared.
-    fn with_gateways(&self, mut rows: Vec<Arc<ServiceSummary>>) -> Vec<Arc<ServiceSummary>> {
-        let mut counts = BTreeMap::new();
-        let mut linked = BTreeSet::new();
-        for gateway in rows.iter().filter(|row| [INGRESS_GATEWAY, TERMINATING_GATEWAY].contains(&&*row.kind)) {
-            let mut names = quorate_mesh::linked_services(self.state, &gateway.name);
+    fn with_gateways(&self, rows: Vec<Arc<ServiceSummary>>) -> Vec<Arc<ServiceSummary>> {
+        ServiceSummary::with_gateways(rows, |gateway| {
+            let mut names = quorate_mesh::linked_services(self.state, gateway);
             names.retain(|name| self.acl_filter.permissions().sees_service(name));
-            counts.insert(gateway.name.clone(), names.len());
-            linked.extend(names);
-        }
-        for row in &mut rows {
-            let links = counts.get(&row.name).copied().unwrap_or(0);
-            let has_gateway = !row.nodes.is_empty() && linked.contains(&row.name);
-            if (row.links, row.has_gateway) != (links, has_gateway) {
-                *row = Arc::new(ServiceSummary { links, has_gateway, ..ServiceSummary::clone(row) });
-            }
-        }
-        rows
+            names
+        })
     }
 
     /// Sums up instances, which are sorted by node and id.
