@@ -143,6 +143,10 @@ def certificates_and_cached_tokens_follow_a_move(stage: Stage) -> None:
     before = max(leaf_index(f"before-{number}") for number in range(20))
     cluster.switch()
     assert leaf_index("there") > before
+    if stage.is_older:
+        # If Consul 1.8.7 asks a dead server about a token, it remembers that there is none, for the whole TTL.
+        for server in cluster.old:
+            agent.logs(f'removing server: server="{server.name} ')
     # Only once: the agent stops watching the roots after a renewal, and would take ten minutes to notice a second change.
     root = rotate_root(cluster.ours)
     eventually(lambda: serves_https(agent, root), "the agent had a certificate from the new root")

@@ -84,8 +84,11 @@ class Site:
 
 def check_federation(primary: Site, secondary: Site) -> None:
     """hashicorp/consul#4588: other datacenters went on calling a server that had been replaced."""
-    for here, there in ((primary, secondary), (secondary, primary)):
+    ways = (primary, secondary), (secondary, primary)
+    # Both first: when Consul 1.8.7 asks a dead server about a token, it allows everything (hashicorp/consul#11136).
+    for here, there in ways:
         eventually(functools.partial(here.sees_only_the_servers_of, there), f"{here.name} knew {there.name}'s servers")
+    for here, there in ways:
         path = f"kv/site?raw&dc={there.name}"
         eventually(functools.partial(here.server.get, path), f"{here.name} reached {there.name}")
         for _ in range(ROUNDS):
@@ -109,7 +112,11 @@ def federation(stage: Stage, **changes) -> tuple[Site, Site]:
     for member in stage.members:
         member.kill()
     primary = Site(stage, "dc1")
-    return primary, Site(stage, "dc2", primary, **changes)
+    secondary = Site(stage, "dc2", primary, **changes)
+    # Each server of Consul 1.8 starts with its legacy ACLs, and leaves them some seconds later.
+    for server in secondary.serving:
+        eventually(functools.partial(server.get, "acl/policies"), f"{server.name} had the new ACLs")
+    return primary, secondary
 
 
 def a_secondary_moves_there_and_back(stage: Stage):
