@@ -70,6 +70,8 @@ struct Filled {
     session: String,
     query: String,
     intention: String,
+    /// The index at which the key was written.
+    written: String,
 }
 
 impl Filled {
@@ -91,7 +93,8 @@ impl Filled {
         manage(&agent, "PUT", &format!("/v1/kv/quorate-grid/{NAME}/descriptor?acquire={session}"), Value::Null);
         let query = id(manage(&agent, "POST", "/v1/query", Self::query()));
         let intention = id(manage(&agent, "POST", "/v1/connect/intentions", Self::intention()));
-        Self { agent, session, query, intention }
+        let written = manage(&agent, "GET", &format!("/v1/kv/{NAME}"), Value::Null)[0]["ModifyIndex"].to_string();
+        Self { agent, session, query, intention, written }
     }
 
     fn service() -> Value {
@@ -116,7 +119,10 @@ impl Filled {
         let rest = match pattern {
             "/v1/session/destroy/" | "/v1/session/info/" | "/v1/session/renew/" => &self.session,
             "/v1/query/" => &self.query,
-            "/v1/config/" => "service-defaults/zebra",
+            "/v1/config/" | "/v1/history/config/" => "service-defaults/zebra",
+            "/v1/history/as-of/" => "zebra?at=0s",
+            "/v1/history/timeline" => "?kind=key",
+            "/v1/history/undo/" => &self.written,
             "/v1/connect/intentions/" => &self.intention,
             "/v1/connect/intentions/check" | "/v1/connect/intentions/exact" | "/v1/explain/connection" => {
                 "?source=zebra&destination=zebra"
@@ -425,4 +431,50 @@ fn a_stream_of_changes_follows_the_permissions_of_its_token() {
     let own: Value = quorate_json::from_str(&ask(&agent, &reader, "GET", "/v1/acl/token/self", "").1).unwrap();
     manage(&agent, "DELETE", &format!("/v1/acl/token/{}", own["AccessorID"].as_str().unwrap()), Value::Null);
     assert!(lines_up_to(&mut stream, r#"{"Status":403,"Message":"ACL not found"}"#).contains("event: end"));
+}
+
+#[test]
+fn the_history_shows_names_to_readers_and_old_values_to_writers() {
+    let agent = Agent::start_in_memory(&[&configuration("")]);
+    let reader = token(&agent, "reader", r#"key_prefix "open/" { policy = "read" }"#);
+    let writer = token(&agent, "writer", r#"key_prefix "open/" { policy = "write" }"#);
+    for key in ["open/a", "open/b", "shut/a"] {
+        manage(&agent, "PUT", &format!("/v1/kv/{key}"), json!("old"));
+    }
+    manage(&agent, "DELETE", "/v1/kv/?recurse", Value::Null);
+    let get = |token: &str, path: &str| quorate_json::value(ask(&agent, token, "GET", path, "").1.as_bytes()).unwrap();
+
+    let events = get(&reader, "/v1/history/timeline")["Events"].take();
+    let texts = Vec::from_iter(events.as_array().unwrap().iter().map(|event| event["Text"].as_str().unwrap()));
+    assert_eq!(texts, [r#"2 keys under "open/" deleted"#, r#"key "open/b" created"#, r#"key "open/a" created"#]);
+    assert_eq!(events[0]["Author"], manage(&agent, "GET", "/v1/acl/token/self", Value::Null)["AccessorID"]);
+    let old_value = |token| get(token, "/v1/history/kv/open/a")["Versions"][1]["Value"].take();
+    assert_eq!([old_value(&reader), old_value(&writer)], [Value::Null, json!("Im9sZCI=")]);
+
+    let undo = format!("/v1/history/undo/{}", events[0]["Index"]);
+    let (status, text) = ask(&agent, &writer, "PUT", &undo, "");
+    assert!(status == 403 && !text.contains("shut"), "{status} {text}");
+    for guess in ["shut/a", "shut/x"] {
+        assert_eq!(ask(&agent, &writer, "PUT", &format!("{undo}?dry-run&prefix={guess}"), "").0, 403);
+    }
+    assert_eq!(ask(&agent, &writer, "PUT", &format!("{undo}?prefix=open/"), "").0, 200);
+    assert_eq!(manage(&agent, "GET", "/v1/kv/?keys", Value::Null), json!(["open/a", "open/b"]));
+
+    // A run of changes hides neither a second author nor a deletion.
+    let steps = [(&*writer, "PUT"), (&writer, "PUT"), (MANAGEMENT, "PUT"), (&writer, "DELETE"), (&writer, "PUT")];
+    for (number, (token, method)) in steps.into_iter().enumerate() {
+        assert_eq!(ask(&agent, token, method, "/v1/kv/open/busy", &number.to_string()).0, 200);
+    }
+    assert_eq!(get(&reader, "/v1/history/timeline?prefix=open/busy")["Events"].as_array().unwrap().len(), 5);
+    manage(&agent, "PUT", "/v1/history/purge/", Value::Null);
+    assert_eq!(get(&reader, "/v1/history/timeline")["Events"][0]["Text"], "history of all keys purged");
+
+    manage(&agent, "PUT", "/v1/config", json!({"Kind": "service-defaults", "Name": "web"}));
+    let others =
+        token(&agent, "others", "service_prefix \"\" { policy = \"read\" }\nservice \"web\" { policy = \"deny\" }");
+    assert_eq!(ask(&agent, &others, "GET", "/v1/history/config/service-defaults/WEB", "").0, 403);
+
+    let everything = get(MANAGEMENT, "/v1/history/timeline").to_string();
+    assert!(everything.contains(r#"policy \"reader\" created"#), "{everything}");
+    assert!([MANAGEMENT, &reader, &writer].iter().all(|secret| !everything.contains(secret)));
 }

@@ -9,6 +9,7 @@ mod debug;
 mod dns_reload;
 mod failover;
 mod failover_commands;
+mod history;
 mod hostile;
 mod import;
 mod intentions;

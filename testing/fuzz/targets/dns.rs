@@ -26,7 +26,7 @@ static STATE: LazyLock<State> = LazyLock::new(|| {
         let service = Service { id: name.clone(), name, address, tags: ["v1".to_owned()].into(), ..Service::default() };
         let registration = Registration { node, service: Some(service), ..Registration::default() };
         let operation = Operation::Register(Box::new(registration));
-        state.apply(number as u64 + 1, Command { now_ms: 1, operation }, &mut Changes::default());
+        state.apply(number as u64 + 1, Command::new(1, operation), &mut Changes::default());
     }
     state
 });

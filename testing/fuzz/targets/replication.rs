@@ -11,7 +11,7 @@ use quorate_protocol::{FederationReply, Reply, Update};
 use quorate_state::{Changes, Command, FederationOperation, Feed, Operation, State};
 
 fn apply(state: &mut State, operation: FederationOperation) {
-    let command = Command { now_ms: 1, operation: Operation::Federation(operation.into()) };
+    let command = Command::new(1, Operation::Federation(operation.into()));
     state.apply(state.index() + 2, command, &mut Changes::default());
 }
 

@@ -47,6 +47,7 @@ pub(crate) fn serve<'a>(call: &'a Call, body: &'a Body) -> Serving<'a> {
             Inspect::LoginMethods => "logging in with a browser",
         }),
         Body::Doctor(_) => refuse("examining a cluster"),
+        Body::History(..) => refuse("the history"),
         Body::Counts => refuse("counting entries"),
         Body::Control(_) | Body::Failover(..) => refuse("database failover"),
         // A client agent never sends these.

@@ -299,6 +299,20 @@ pub(crate) enum Step {
 }
 
 impl Recovery {
+    /// How it has ended, for people.
+    pub fn outcome(&self) -> String {
+        match (&self.failure, &self.successor) {
+            (Some(reason), _) => format!("{} has failed: {reason}", self.cause),
+            (None, Some(successor)) => {
+                let lost = (self.lost_transactions > 0)
+                    .then(|| format!("at least {} transactions are lost", self.lost_transactions));
+                let remarks: String = lost.iter().chain(&self.faults).map(|remark| format!("; {remark}")).collect();
+                format!("{successor} has taken the place of {}{remarks}", self.failed)
+            }
+            (None, None) => format!("{} was announced", self.cause),
+        }
+    }
+
     /// Whether it has ended with a new source for the replicas.
     pub fn is_successful(&self) -> bool {
         self.ended_ms.is_some() && self.failure.is_none() && self.successor.is_some()

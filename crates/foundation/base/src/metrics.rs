@@ -297,6 +297,12 @@ impl Sample {
         }
     }
 
+    /// How many values were recorded since the start, and their sum.
+    pub fn totals(&self) -> (u64, f64) {
+        let aggregate = &self.cell.lock().or_abort().aggregate;
+        (aggregate.before.count + aggregate.running.count, aggregate.before.sum + aggregate.running.sum)
+    }
+
     /// Records how long something took, in milliseconds.
     pub fn record_duration(&self, duration: Duration) {
         self.record(duration.as_secs_f64() * 1_000.0);

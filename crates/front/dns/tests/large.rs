@@ -27,7 +27,7 @@ fn register(state: &mut State, number: usize, address: &str) {
     let service = Service { id: "web".into(), name: "web".into(), port: 80, ..Service::default() };
     let registration = Registration { node, service: Some(service), ..Registration::default() };
     let operation = Operation::Register(Box::new(registration));
-    state.apply(state.index() + 1, Command { now_ms: 1, operation }, &mut Changes::default());
+    state.apply(state.index() + 1, Command::new(1, operation), &mut Changes::default());
 }
 
 fn query(kind: Rtype) -> Vec<u8> {

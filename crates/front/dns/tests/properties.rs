@@ -58,7 +58,7 @@ prop_compose! {
             let service = Service { id: name.clone(), name, address: own_address.to_owned(), ..Service::default() };
             let registration = Registration { node, service: Some(service), ..Registration::default() };
             let operation = Operation::Register(Box::new(registration));
-            state.apply(number as u64 + 1, Command { now_ms: 1, operation }, &mut Changes::default());
+            state.apply(number as u64 + 1, Command::new(1, operation), &mut Changes::default());
         }
         state
     }
@@ -223,7 +223,7 @@ proptest! {
         let mut state = State::new();
         let packet = |name: &[u8]| [b"\0\x01\x01\0\0\x01\0\0\0\0\0\0", name, b"\x07service\x06consul\0\0\x21\0\x01"].concat();
         for (index, operation) in (1..).zip(changes) {
-            state.apply(index, Command { now_ms: 1, operation }, &mut Changes::default());
+            state.apply(index, Command::new(1, operation), &mut Changes::default());
             for name in [&b"\x03web"[..], b"\x02v1\x03WEB", b"\x02db"] {
                 let sorted = |responder: &mut Responder| {
                     let mut out = Vec::new();

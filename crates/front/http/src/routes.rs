@@ -34,6 +34,7 @@ mod failover;
 mod filtering;
 mod grid;
 mod health;
+mod history;
 mod inspect;
 mod intentions;
 mod keyring;

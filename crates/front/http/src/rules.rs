@@ -13,6 +13,9 @@ use crate::reply::{self, Reply};
 use crate::settings::Terms;
 use crate::stream::Peer;
 
+/// Why a blocked path is refused.
+pub(crate) const BLOCKED: &str = "Endpoint is blocked by agent configuration";
+
 /// Whether this name and value make a valid header.
 pub fn is_header(name: &str, value: &str) -> bool {
     HeaderName::from_str(name).is_ok() && HeaderValue::from_str(value).is_ok()
@@ -47,7 +50,12 @@ impl Rules {
         // A path with escapes is the same path.
         let path = path::decode(path.as_bytes()).unwrap_or_default();
         let is_blocked = self.blocked.iter().any(|blocked| path.starts_with(blocked) || leads_around(&path, blocked));
-        is_blocked.then(|| reply::text(StatusCode::FORBIDDEN, "Endpoint is blocked by agent configuration"))
+        is_blocked.then(|| reply::text(StatusCode::FORBIDDEN, BLOCKED))
+    }
+
+    /// Whether any path that starts like this is blocked.
+    pub(crate) fn blocks_part_of(&self, path: &str) -> bool {
+        self.blocked.iter().any(|blocked| overlap(path.as_bytes(), blocked))
     }
 
     /// The answer for a write from a network that may not write.
@@ -74,15 +82,23 @@ impl Rules {
 
 /// Whether one of our own routes would show or change what is behind a blocked path.
 fn leads_around(path: &[u8], blocked: &[u8]) -> bool {
-    const SAME_DATA: [(&[u8], &[u8]); 6] = [
+    const SAME_DATA: &[(&[u8], &[u8])] = &[
         (b"/v1/changes", b"/v1/kv/"),
         (b"/v1/changes", b"/v1/health/service/"),
         (b"/v1/search/", b"/v1/kv/"),
         (b"/v1/grid", b"/v1/kv/quorate-grid/"),
         (b"/v1/explain/connection", b"/v1/connect/intentions"),
         (b"/v1/explain/dns/", b"/v1/health/service/"),
+        (b"/v1/history/", b"/v1/kv/"),
+        (b"/v1/history/config/", b"/v1/config"),
+        (b"/v1/history/config/", b"/v1/connect/intentions"),
+        (b"/v1/history/undo/", b"/v1/config"),
+        (b"/v1/history/undo/", b"/v1/connect/intentions"),
     ];
-    SAME_DATA
-        .iter()
-        .any(|(own, other)| path.starts_with(own) && (other.starts_with(blocked) || blocked.starts_with(other)))
+    SAME_DATA.iter().any(|(own, other)| path.starts_with(own) && overlap(other, blocked))
+}
+
+/// Whether a path can start with both.
+fn overlap(one: &[u8], other: &[u8]) -> bool {
+    one.starts_with(other) || other.starts_with(one)
 }

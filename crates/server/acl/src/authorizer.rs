@@ -61,7 +61,12 @@ impl Authorizer {
 
     /// Whether it has this access to at least one possible name.
     pub fn allows_any(&self, resource: Resource, access: Access) -> bool {
-        self.decisions_under(resource, access, b"").any(identity)
+        self.allows_any_under(resource, access, b"")
+    }
+
+    /// Whether it has this access to at least one possible name with a prefix.
+    pub fn allows_any_under(&self, resource: Resource, access: Access, prefix: &[u8]) -> bool {
+        self.decisions_under(resource, access, prefix).any(identity)
     }
 
     /// The decision for names with a prefix, and then that of each more specific rule.

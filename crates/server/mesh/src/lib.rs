@@ -48,8 +48,8 @@ pub use gateways::{check_host_names, check_is_no_server, host_names, linked_serv
 pub use intentions::http::{Comparison, Condition, HttpRequest, Test};
 pub use intentions::{Decision, Identity, Intention, IntentionId, Rules, Verdict};
 pub use kinds::Kind;
-pub use permissions::read_need;
-pub use plan::{ConfigRequest, Plan, plan};
+pub use permissions::{old_value_need, read_need};
+pub use plan::{ConfigRequest, Plan, plan, plan_revert};
 pub use query::{ConfigQuery, Evaluated, Outcome};
 pub use tree::{Tree, from_hcl};
 pub use validate::validate;

@@ -32,3 +32,8 @@ pub fn read_need(kind: &str, name: &str) -> Option<Need> {
 pub(crate) fn write_need(kind: Kind, name: &str) -> Need {
     Need::new(guards(kind).1, Access::Write, name)
 }
+
+/// What it takes to see an earlier version of an entry, which is what it takes to write it.
+pub fn old_value_need(kind: &str, name: &str) -> Need {
+    Need::new(Kind::parse(kind).map_or(Resource::Operator, |kind| guards(kind).1), Access::Write, name)
+}

@@ -14,7 +14,7 @@ use crate::graph;
 use crate::intentions::{Editor, Intention, IntentionId};
 use crate::kinds::Kind;
 use crate::permissions::write_need;
-use crate::tree::Tree;
+use crate::tree::{self, Tree};
 use crate::validate::validate;
 use crate::warnings::{of_protocol, warnings};
 
@@ -115,6 +115,22 @@ pub fn plan(
     };
     let apply = if edited.tree.has("Sources") { put } else { delete };
     Ok(Plan { id: id.to_owned(), ..apply(state, context, &edited, None)? })
+}
+
+/// Checks going back to an earlier version of an entry, or to none, if the entry was last changed at `cas`. Unlike a
+/// write of the same JSON, this keeps the ids of intentions.
+pub fn plan_revert(
+    state: &State,
+    context: &Context<'_>,
+    (kind, name): (&str, &str),
+    old: Option<&ConfigEntry>,
+    cas: Index,
+) -> Result<Plan, Error> {
+    let kind = Kind::parse(kind)?;
+    match old {
+        Some(old) => put(state, context, &Entry { kind, tree: tree::parse(old.body.as_bytes())? }, Some(cas)),
+        None => delete(state, context, &Entry::named(kind, name), Some(cas)),
+    }
 }
 
 /// The entry that a write replaces. Case matters in ACL rules but not in names, so both spellings need the permission.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use quorate_protocol::{Consistency, Freshness, ProposeError, ReadError};
-use quorate_state::Operation;
+use quorate_state::{Author, Operation};
 
 use crate::client::Client;
 use crate::routing::{LeaderWait, Router};
@@ -66,15 +66,16 @@ impl Role {
         self.require_server()?.lead(wait).await
     }
 
-    /// See [`Server::commit`].
+    /// See [`Server::commit_by`].
     pub(crate) async fn commit(
         &self,
+        author: Author,
         operation: &Operation,
         term: Option<u64>,
         wait: LeaderWait,
     ) -> Result<Committed, ProposeError> {
         match self {
-            Self::Server(server) => server.commit(operation, term, wait).await,
+            Self::Server(server) => server.commit_by(author, operation, term, wait).await,
             Self::Client(client) => Err(client.not_leader(wait).await),
         }
     }

@@ -86,7 +86,7 @@ impl Running {
         if let (true, Some(holder)) = (self.how.shares_locks, holder) {
             let verb = KeyVerb::Unlock(value.clone(), SessionReference(holder.to_string()));
             let operation = Operation::Key(KeyOperation { key: key.clone(), verb });
-            state.apply(index, Command { now_ms: command.now_ms, operation }, changes);
+            state.apply(index, Command::new(command.now_ms, operation), changes);
         }
     }
 }

@@ -80,7 +80,7 @@ impl Servers {
         let service = Some(Service { name: "web".into(), ..Service::default() });
         let operation = Operation::Register(Box::new(Registration { node, service, ..Registration::default() }));
         self.state.send_modify(|state| {
-            state.apply(state.index() + 2, Command { now_ms: 1, operation }, &mut Changes::default());
+            state.apply(state.index() + 2, Command::new(1, operation), &mut Changes::default());
         });
     }
 }

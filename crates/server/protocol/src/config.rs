@@ -1,8 +1,10 @@
 //! Writes and queries of config entries and intentions. `quorate_mesh` knows what they mean; this applies a caller's
 //! permissions and the limit on their total size.
 
+use std::sync::Arc;
+
 use quorate_mesh::{ConfigQuery, ConfigRequest, Context, Error, Evaluated, Plan};
-use quorate_state::{CONFIG_BYTES_MAX, ConfigEdit, Index, State};
+use quorate_state::{CONFIG_BYTES_MAX, ConfigEdit, ConfigEntry, Index, State};
 use uuid::Uuid;
 
 use crate::error::Refusal;
@@ -19,6 +21,19 @@ pub struct Configured {
     pub warnings: Vec<String>,
     /// A copy that has reached this index of the primary has the change.
     pub index: Index,
+}
+
+/// Going back to an earlier version of a config entry.
+#[derive(Clone, Debug)]
+pub struct Revert {
+    /// The entry's kind.
+    pub kind: String,
+    /// Its name.
+    pub name: String,
+    /// What to go back to; `None` to delete it.
+    pub old: Option<Arc<ConfigEntry>>,
+    /// When it must have last changed; 0 if it must not exist.
+    pub modified: Index,
 }
 
 /// What answers depend on besides the state and the caller.
@@ -39,7 +54,23 @@ impl Site<'_> {
         request: &ConfigRequest,
         (now_ms, id): (u64, Uuid),
     ) -> Result<Plan, Refusal> {
-        let plan = |context: &Context<'_>| quorate_mesh::plan(state, request, context, now_ms, &id.to_string());
+        self.check(state, permissions, |context| quorate_mesh::plan(state, request, context, now_ms, &id.to_string()))
+    }
+
+    /// Like [`Self::plan`], for going back to an earlier version of an entry.
+    pub fn plan_revert(self, state: &State, permissions: &Permissions, revert: &Revert) -> Result<Plan, Refusal> {
+        let Revert { kind, name, old, modified } = revert;
+        self.check(state, permissions, |context| {
+            quorate_mesh::plan_revert(state, context, (kind, name), old.as_deref(), *modified)
+        })
+    }
+
+    fn check(
+        self,
+        state: &State,
+        permissions: &Permissions,
+        plan: impl FnOnce(&Context<'_>) -> Result<Plan, Error>,
+    ) -> Result<Plan, Refusal> {
         let plan = self.with_context(state, permissions, plan).map_err(|error| match error {
             Error::Denied(need) => permissions.lacks(need.resource, need.access, need.name.as_bytes()),
             Error::Invalid(reason) => Refusal::Other(reason),
@@ -78,9 +109,7 @@ fn check_size(state: &State, edit: &ConfigEdit) -> Result<(), Refusal> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
-    use quorate_state::{ConfigEntry, Record};
+    use quorate_state::Record;
 
     use super::*;
 

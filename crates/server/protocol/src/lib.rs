@@ -22,7 +22,9 @@ pub mod events;
 mod execute;
 mod federation;
 mod freshness;
+pub mod history;
 pub mod inspect;
+mod lease;
 pub mod message;
 pub mod migration;
 mod origin;
@@ -45,13 +47,14 @@ pub mod validate;
 
 pub use caller::Caller;
 pub use certificates::{Applicant, CertificateNames, Grant, LocalKey};
-pub use config::{Configured, Site};
+pub use config::{Configured, Revert, Site};
 pub use doctor::DoctorReply;
 pub use error::{Busy, Denial, Outcome, ProposeError, RateLimited, ReadError, Refusal, RestoreError, TooManyWatches};
 pub use events::{Event, EventList};
 pub use execute::Execute;
 pub use federation::{Amendment, FederationReply, Heartbeat, LinkState, LinkStatus, ReplicationStatus};
 pub use freshness::{Consistency, Freshness};
+pub use lease::LEASE_PREFIX;
 pub use origin::Origin;
 pub use permissions::{
     ACLS_TAG, Access, AclFilter, Bearer, DefaultPolicy, HIDDEN, Held, Holder, Permissions, Resource,
@@ -70,8 +73,8 @@ pub use quorate_mesh::{ConfigQuery, ConfigRequest, IntentionId};
 pub use replication::{Delta, Pull, Update};
 pub use request::{
     AclRequest, Answered, Archive, Ask, AskEvents, Body, CaRequest, Call, CheckedBy, DoctorRequest, Effect,
-    FederationRequest, Govern, LEASE_PREFIX, Limit, Login, LoginOutcome, LoginStep, Need, PoolRequest, Proposal, Reply,
-    ReplyReader, Request, Rules, Scope, ServiceCaRequest, Signed, StatusFreshness, Wait, calls,
+    FederationRequest, Govern, Limit, Login, LoginOutcome, LoginStep, Need, PoolRequest, Proposal, Reply, ReplyReader,
+    Request, Rules, Scope, ServiceCaRequest, Signed, StatusFreshness, Wait, calls,
 };
 pub use retry::Retry;
 pub use served::{Served, Waiting, done, unexpected};

@@ -25,6 +25,7 @@ const NEEDED_FOR: [&str; FORMAT_NEWEST as usize - 1] = [
     "nothing: the change feed works as soon as all servers read it",
     "nothing: the doctor examines each server that reads it",
     "virtual IPs, transparent proxies",
+    "history and undo",
 ];
 
 /// The newest format up to this one that is worth activating. Those of the change feed and the doctor only add

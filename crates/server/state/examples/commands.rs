@@ -134,7 +134,7 @@ impl Log {
 
     fn apply(&mut self, operation: Operation) {
         self.index += 1;
-        self.state.apply(self.index, Command { now_ms: self.index, operation }, &mut self.changes);
+        self.state.apply(self.index, Command::new(self.index, operation), &mut self.changes);
         if self.index.is_multiple_of(BATCH) {
             self.publish();
         }

@@ -127,7 +127,7 @@ fn write(state: &mut State, log_index: &mut u64, batch: u64, which: impl Fn(u64)
 }
 
 fn apply(state: &mut State, log_index: u64, operation: Operation, changes: &mut Changes) {
-    state.apply(log_index, Command { now_ms: log_index, operation }, changes);
+    state.apply(log_index, Command::new(log_index, operation), changes);
 }
 
 fn key_operation(key: Key, verb: KeyVerb) -> Operation {

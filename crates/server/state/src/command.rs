@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use crate::history::{self, Author};
 use crate::record::Record;
 use crate::{
     AclOperation, Autopilot, BuiltInCa, Check, ConfigChange, FederationOperation, Format, Index, Key, Node,
@@ -19,6 +20,18 @@ pub struct Command {
     pub now_ms: u64,
     /// What to do.
     pub operation: Operation,
+    /// Who has asked for it. Exists since format 16.
+    pub author: Author,
+    /// How far the leader's wall clock was ahead of `now_ms`, which never follows a step. The history shows the wall
+    /// clock. Exists since format 16.
+    pub wall_offset_ms: i64,
+}
+
+impl Command {
+    /// A command without an author, from a leader whose clocks agree.
+    pub fn new(now_ms: u64, operation: Operation) -> Self {
+        Self { now_ms, operation, author: Author::Unknown, wall_offset_ms: 0 }
+    }
 }
 
 /// What to do.
@@ -81,6 +94,8 @@ pub enum Operation {
     /// Replace the manual virtual IPs of a service, and take them from any other. Exists since format 15. Answered with
     /// [`crate::Response::Flag`]: whether the service has a virtual IP. If not, nothing changes.
     SetManualIps(String, Vec<IpAddr>),
+    /// Change the history, or take a change back. Exists since format 16. Answered with [`crate::Response::Done`].
+    History(Box<history::Operation>),
 }
 
 /// A step of a [migration](crate::Migration). All but those of a restore begin the next epoch.
@@ -115,6 +130,8 @@ pub struct DocumentChange {
     pub documents: Vec<(Key, Option<Arc<[u8]>>)>,
     /// What is carried out together with that, as in a transaction. If a step fails, the whole change is refused.
     pub steps: Vec<TxnOperation>,
+    /// What the change adds to the history. Exists since format 16.
+    pub events: Vec<history::Event>,
 }
 
 /// The most coordinates in one command, so that applying it stays short. Consul has the same limit.

@@ -3,9 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::history::{Action, Author, Event, KeyChange, Origin};
 use crate::journal::{Before, COMMAND_BYTES_MAX, JOURNAL_BYTES_MAX};
 use crate::tables::fold;
-use crate::{Changes, Index, Key, Node, Service, State, Topic, instance_order};
+use crate::{Changes, Index, Key, KeyEntry, Node, Service, SessionBehavior, State, Topic, instance_order};
+
+/// How many events of one command go into the history, besides its changes to keys. It bounds the memory that they
+/// take while it is applied, and is part of the format.
+const EVENTS_MAX: usize = 1_000;
 
 /// What has changed about an instance or a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,7 +26,13 @@ pub(crate) enum Aspect {
 pub(crate) struct Effects {
     /// The index with which the command writes.
     pub(crate) index: Index,
-    keys: Vec<Key>,
+    pub(crate) author: Author,
+    /// What the leader's wall clock showed.
+    pub(crate) wall_ms: u64,
+    /// The keys that were written or deleted, each with the entry that it had.
+    pub(crate) keys: Vec<(Key, Option<Arc<KeyEntry>>)>,
+    /// What else goes into the history.
+    pub(crate) events: Vec<Event>,
     /// The topics that need a mark.
     touched: Vec<Topic>,
     /// The nodes with a change that affects all services on them, as they were before it.
@@ -39,8 +50,15 @@ impl Effects {
     }
 
     /// Records that a key was written or deleted.
-    pub(crate) fn key(&mut self, key: Key) {
-        self.keys.push(key);
+    pub(crate) fn key(&mut self, key: Key, old: Option<Arc<KeyEntry>>) {
+        self.keys.push((key, old));
+    }
+
+    /// Adds an event to the history.
+    pub(crate) fn note(&mut self, event: impl FnOnce() -> Event) {
+        if self.events.len() < EVENTS_MAX {
+            self.events.push(event());
+        }
     }
 
     /// Records that something else changed.
@@ -78,6 +96,7 @@ impl State {
     ) -> Result<T, E> {
         let before = self.clone();
         let keys_before = effects.keys.len();
+        let events_before = effects.events.len();
         let touched_before = effects.touched.len();
         let nodes_before = effects.nodes.len();
         let instances_before = effects.instances.len();
@@ -85,6 +104,7 @@ impl State {
         if result.is_err() {
             *self = before;
             effects.keys.truncate(keys_before);
+            effects.events.truncate(events_before);
             effects.touched.truncate(touched_before);
             effects.nodes.truncate(nodes_before);
             effects.instances.truncate(instances_before);
@@ -133,9 +153,34 @@ impl State {
         }
     }
 
-    /// Marks what a command touched, and adds it to the journal and to `changes`.
+    /// Moves the old values and the events of a command into the history.
+    fn record(&mut self, effects: &mut Effects) {
+        let has_news = !(effects.keys.is_empty() && effects.events.is_empty());
+        let Some(history) = self.history.as_mut().filter(|_| has_news).map(Arc::make_mut) else { return };
+        let origin = Origin {
+            index: effects.index,
+            time_ms: effects.wall_ms,
+            clock_ms: self.header.clock_ms,
+            author: effects.author,
+        };
+        // The sort is stable, so what stays of each key is its entry from before the command.
+        effects.keys.sort_by(|(one, _), (other, _)| one.cmp(other));
+        effects.keys.dedup_by(|(later, _), (earlier, _)| later == earlier);
+        let changes = effects.keys.iter_mut().filter_map(|(key, old)| {
+            let action = Action::between(old.as_deref(), self.keys.get(key).map(|new| &**new))?;
+            // A session that is gone has just deleted its keys.
+            let holder = old.as_ref().and_then(|old| old.session).filter(|_| action == Action::Deleted);
+            let was_ephemeral =
+                holder.is_some_and(|id| self.sessions.get(id).is_none_or(|it| it.behavior == SessionBehavior::Delete));
+            Some(KeyChange { key: key.clone(), action, old: old.take(), was_ephemeral, keys_in_command: 0 })
+        });
+        history.add(origin, changes.collect(), effects.events.drain(..));
+    }
+
+    /// Marks what a command touched, and adds it to the history, the journal and `changes`.
     pub(crate) fn settle(&mut self, mut effects: Effects, changes: &mut Changes) {
         changes.everything |= effects.replaced;
+        self.record(&mut effects);
         if !effects.wrote() {
             return;
         }
@@ -152,7 +197,7 @@ impl State {
         }
         // If everything has to be looked at again, nobody needs a list.
         if !changes.everything {
-            changes.topics.extend(keys.into_iter().map(Topic::Key).chain(touched));
+            changes.topics.extend(keys.into_iter().map(|(key, _)| Topic::Key(key)).chain(touched));
         }
     }
 
@@ -213,7 +258,7 @@ mod tests {
     fn apply(state: &mut State, operation: Operation) -> usize {
         let mut changes = Changes::default();
         let index = state.index() + 2;
-        assert_eq!(state.apply(index, Command { now_ms: 1, operation }, &mut changes), Response::Done);
+        assert_eq!(state.apply(index, Command::new(1, operation), &mut changes), Response::Done);
         changes.topics.iter().filter(|topic| matches!(topic, Topic::Health(_))).count()
     }
 

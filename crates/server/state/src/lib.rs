@@ -15,6 +15,7 @@
 mod apply;
 mod command;
 mod effects;
+pub mod history;
 mod journal;
 mod length;
 mod marks;
@@ -34,6 +35,7 @@ pub use apply::{
     QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, TXN_ANSWER_BYTES_MAX, validate_meta, validate_query, validate_tags,
 };
 pub use command::*;
+pub use history::Author;
 pub use journal::instance_order;
 pub use length::{Length, bytes_of};
 pub use query::{ChangedInstance, OnNode};

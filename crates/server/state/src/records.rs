@@ -34,6 +34,7 @@ impl State {
             virtual_ips,
             service_ca,
             migration,
+            history,
             marks,
             journal: _,
             timeline: _,
@@ -58,6 +59,7 @@ impl State {
             .chain((virtual_ips.last > 0).then_some(Record::LastVirtualIp(virtual_ips.last)))
             .chain(service_ca.iter().cloned().map(Record::ServiceCa))
             .chain(migration.iter().cloned().map(Record::Migration))
+            .chain(history.iter().flat_map(|history| history.records()).map(|record| Record::History(record.into())))
             .chain(keys.entries().map(|(key, entry)| Record::Key(key.clone(), entry.clone())))
             .chain(keys.tombstones().map(|(key, index)| Record::Tombstone(key.clone(), *index)))
             .chain(keys.delays().map(|(key, until_ms)| Record::LockDelay(key.clone(), *until_ms)))
@@ -161,6 +163,7 @@ impl StateBuilder {
             Record::LastVirtualIp(offset) => state.virtual_ips.last = offset,
             Record::ServiceCa(saved) => state.service_ca = Some(saved),
             Record::Migration(saved) => state.migration = Some(saved),
+            Record::History(record) => Arc::make_mut(state.history.get_or_insert_default()).load(*record),
             Record::Ca(saved) => state.ca = Some(saved),
             Record::Document(key, content) => drop(state.documents.contents.insert(key, content)),
             Record::DocumentsChanged(index) => state.documents.changed = Some(index),
@@ -256,6 +259,7 @@ fn carried_index(record: &Record) -> Index {
         | Record::Staged(_)
         | Record::Ca(_)
         | Record::Migration(_)
+        | Record::History(_)
         | Record::LastVirtualIp(_)
         | Record::Document(..)
         | Record::Federation(_) => {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use crate::apply::Staging;
+use crate::history::History;
 use crate::journal::Journal;
 use crate::marks::Marks;
 use crate::tables::{
@@ -38,6 +39,8 @@ pub struct State {
     pub(crate) service_ca: Option<Arc<ServiceCa>>,
     /// `None` unless these servers take over from Consul's.
     pub(crate) migration: Option<Arc<Migration>>,
+    /// `None` until its format is active.
+    pub(crate) history: Option<Arc<History>>,
     pub(crate) marks: Marks,
     pub(crate) journal: Journal,
     /// The index at the end of each recent second. Like the journal, it is not stored.
@@ -46,8 +49,8 @@ pub struct State {
     pub(crate) staging: Option<Arc<Staging>>,
 }
 
-/// Two states are equal if their entries are, and if each topic last changed at the same index. How much
-/// of the past they remember makes no difference.
+/// Two states are equal if their entries are, and if each topic last changed at the same index. What
+/// the journal remembers makes no difference.
 impl PartialEq for State {
     fn eq(&self, other: &Self) -> bool {
         self.header == other.header
@@ -65,6 +68,7 @@ impl PartialEq for State {
             && self.virtual_ips == other.virtual_ips
             && self.service_ca == other.service_ca
             && self.migration == other.migration
+            && self.history == other.history
             && self.staging == other.staging
             && self.marks == other.marks
     }
@@ -84,6 +88,11 @@ impl State {
     /// The state's clock in milliseconds since the Unix epoch: the largest time that a command carried.
     pub fn clock_ms(&self) -> u64 {
         self.header.clock_ms
+    }
+
+    /// The history, once its format is active.
+    pub fn history(&self) -> Option<&History> {
+        self.history.as_deref()
     }
 
     /// The index of the last restore; 0 if there was none.

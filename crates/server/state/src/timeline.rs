@@ -3,6 +3,8 @@
 //! An index can't tell. A cluster that was rebuilt, or recovered from a server that was behind, gives out the same
 //! indices again for different changes. But it does so at a later time, and all servers agree on the time of a command.
 
+use std::sync::Arc;
+
 use crate::journal::JOURNAL_BYTES_MAX;
 use crate::{Index, State};
 
@@ -28,6 +30,9 @@ impl State {
         self.header.clock_ms = self.header.clock_ms.max(now_ms);
         if self.clock_seconds() == before {
             return;
+        }
+        if let Some(history) = self.history.as_mut().filter(|history| history.has_expired(now_ms)) {
+            Arc::make_mut(history).expire(now_ms);
         }
         self.journal.trim(self.header.clock_ms, JOURNAL_BYTES_MAX);
         let seconds = &mut self.timeline;

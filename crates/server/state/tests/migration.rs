@@ -15,7 +15,7 @@ struct Log {
 impl Log {
     fn apply(&mut self, operation: Operation) -> Response {
         self.length += 1;
-        self.state.apply(self.length + 1, Command { now_ms: 1, operation }, &mut Changes::default())
+        self.state.apply(self.length + 1, Command::new(1, operation), &mut Changes::default())
     }
 
     fn takes(&mut self, epoch: u64, step: MigrationStep) -> bool {

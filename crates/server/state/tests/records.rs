@@ -41,7 +41,7 @@ fn session_id() -> SessionId {
 }
 
 fn restore(state: &mut State, log_index: u64, step: RestoreStep) -> Response {
-    let command = Command { now_ms: 0, operation: Operation::Restore(step) };
+    let command = Command::new(0, Operation::Restore(step));
     state.apply(log_index, command, &mut Changes::default())
 }
 
@@ -90,7 +90,7 @@ fn if_two_nodes_claim_one_id_the_first_name_has_it() {
     let mut state = build(["last", "first"].map(|name| Record::Node(Arc::new(claims(name)))));
     assert_eq!(owner(&state).as_deref(), Some("first"));
     let leave = Deregistration { node: "first".into(), ..Deregistration::default() };
-    let command = Command { now_ms: 0, operation: Operation::Deregister(leave) };
+    let command = Command::new(0, Operation::Deregister(leave));
     state.apply(10, command, &mut Changes::default());
     assert_eq!(owner(&state).as_deref(), Some("last"));
 }
@@ -135,7 +135,7 @@ fn a_command_with_too_many_coordinates_is_refused() {
     let mut state = build([node("n")]);
     let mut update = |count| {
         let operation = Operation::UpdateCoordinates(vec![coordinate("n", 0.0); count]);
-        state.apply(10, Command { now_ms: 0, operation }, &mut Changes::default())
+        state.apply(10, Command::new(0, operation), &mut Changes::default())
     };
     let reason = "129 coordinates in one command exceed the limit of 128";
     assert_eq!(update(COORDINATES_MAX + 1), Response::Refused(Refusal::Invalid(reason.into())));
@@ -158,7 +158,7 @@ fn numbers_that_cannot_grow_stay_the_same() {
     let value = KeyValue { value: b"v"[..].into(), flags: 0 };
     let verb = KeyVerb::Lock(value, SessionReference(session_id().to_string()));
     let operation = KeyOperation { key: "k".into(), verb };
-    let command = Command { now_ms: 0, operation: Operation::Key(operation) };
+    let command = Command::new(0, Operation::Key(operation));
     assert_eq!(state.apply(8, command, &mut Changes::default()), Response::Flag(true));
     assert_eq!(state.key(b"k").map(|entry| entry.lock_index), Some(u64::MAX));
 }
@@ -175,7 +175,7 @@ fn commands_that_change_many_entries_count_as_long() {
             assert_eq!(state.is_long([operation]), is_long, "{count} {operation:?}");
         }
         assert!(!state.is_long(&[delete_tree("k/00001")]));
-        let command = Command { now_ms: 0, operation: delete_tree("k/") };
+        let command = Command::new(0, delete_tree("k/"));
         state.apply(8, command, &mut Changes::default());
         assert_eq!(state.is_long(&[Operation::Reap(u64::MAX)]), is_long, "{count} tombstones");
     }

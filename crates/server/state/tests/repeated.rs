@@ -6,7 +6,7 @@ use quorate_state::{Changes, Check, Command, Node, Operation, Refusal, Registrat
 
 fn register(state: &mut State, index: u64, registration: Registration) -> Response {
     let operation = Operation::Register(Box::new(registration));
-    state.apply(index, Command { now_ms: 1, operation }, &mut Changes::default())
+    state.apply(index, Command::new(1, operation), &mut Changes::default())
 }
 
 fn node() -> Node {
@@ -53,7 +53,7 @@ fn tags_and_node_data_that_are_too_long_are_refused() {
     let refusal = |registration: Registration| {
         let mut state = State::new();
         assert_eq!(register(&mut state, 2, registration.clone()), Response::Done, "format 1 has no limit");
-        let activate = Command { now_ms: 1, operation: Operation::ActivateFormat(2) };
+        let activate = Command::new(1, Operation::ActivateFormat(2));
         state.apply(3, activate, &mut Changes::default());
         match register(&mut state, 4, registration) {
             Response::Refused(Refusal::Invalid(reason)) => reason,

@@ -101,7 +101,7 @@ impl Consul {
         self.has_leader(server).then(|| {
             let log = &mut self.logs[self.leader];
             log.index += 1;
-            let response = log.state.apply(log.index, Command { now_ms: 0, operation }, &mut Changes::default());
+            let response = log.state.apply(log.index, Command::new(0, operation), &mut Changes::default());
             self.settle();
             response
         })

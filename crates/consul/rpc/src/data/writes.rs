@@ -36,6 +36,7 @@ pub(crate) async fn propose(call: &Call, operation: &Operation) -> Result<Reply,
         | Operation::SetServiceCa(_)
         | Operation::AdvanceIndex
         | Operation::SetManualIps(..)
+        | Operation::History(_)
         | Operation::Migrate(..) => Err(Error::needs_quorate("this operation")),
     };
     response.map(Reply::Written)

@@ -190,16 +190,7 @@ impl Controller {
     }
 
     async fn finish(&self, recovery: &Recovery) -> Result<(), Error> {
-        let outcome = match (&recovery.failure, &recovery.successor) {
-            (Some(reason), _) => format!("{} has failed: {reason}", recovery.cause),
-            (None, Some(successor)) => {
-                let lost = (recovery.lost_transactions > 0)
-                    .then(|| format!("at least {} transactions are lost", recovery.lost_transactions));
-                let remarks: String = lost.iter().chain(&recovery.faults).map(|remark| format!("; {remark}")).collect();
-                format!("{successor} has taken the place of {}{remarks}", recovery.failed)
-            }
-            (None, None) => format!("{} was announced", recovery.cause),
-        };
+        let outcome = recovery.outcome();
         self.change(|registry, now_ms| {
             registry.record(recovery, now_ms)?;
             registry.note(audit_entry(recovery, now_ms, outcome.clone()));

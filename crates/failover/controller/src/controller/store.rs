@@ -8,8 +8,9 @@ use std::sync::Arc;
 
 use quorate_node::{Handle, View};
 use quorate_protocol::{Caller, Consistency, Proposal, calls};
+use quorate_state::history::Event;
 use quorate_state::{DocumentChange, Index, Operation, Response, State, TxnOperation};
-use quorate_topology::{ClusterId, Refused, Registry};
+use quorate_topology::{ClusterId, Recovery, Refused, Registry};
 use tokio::sync::{Mutex, Notify, OwnedMutexGuard, oneshot, watch};
 use tokio::time::Instant;
 use tracing::warn;
@@ -125,7 +126,8 @@ impl Controller {
         }
         // If this fails from here on, nobody knows whether the change is committed.
         *stored = None;
-        self.commit(DocumentChange { since, documents, steps }, key_steps).await?;
+        let events = if state.history().is_some() { events(&old, &new) } else { Vec::new() };
+        self.commit(DocumentChange { since, documents, steps, events }, key_steps).await?;
         self.memory().registry = new;
         self.0.key_changes.send_replace(());
         let after = self.node().reads().view_now(&Caller::itself(), Consistency::STALE);
@@ -156,6 +158,20 @@ impl Controller {
         let status = self.node().status();
         if status.leads() && status.term == self.0.term { Ok(()) } else { Err(Error::deposed()) }
     }
+}
+
+/// The recoveries that begin or end with a change, for the history.
+fn events(old: &Registry, new: &Registry) -> Vec<Event> {
+    let had_ended = BTreeMap::from_iter(old.recoveries().map(|recovery| (recovery.id, recovery.ended_ms.is_some())));
+    let event = |recovery: &Recovery| {
+        let text = match (had_ended.get(&recovery.id), recovery.ended_ms) {
+            (None, None) => format!("{} has begun for {}", recovery.cause, recovery.failed),
+            (None | Some(false), Some(_)) => recovery.outcome(),
+            (Some(true), _) | (Some(false), None) => return None,
+        };
+        Some(Event::Recovery { cluster: recovery.alias.clone(), text })
+    };
+    new.recoveries().filter_map(event).collect()
 }
 
 async fn view(node: &Handle, consistency: Consistency) -> Result<View, Error> {

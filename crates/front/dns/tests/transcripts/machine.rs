@@ -220,7 +220,7 @@ impl Machine {
     fn carry_out(&mut self, operation: Operation) {
         self.log_index += 1;
         let mut changes = Changes::default();
-        let response = self.state.apply(self.log_index, Command { now_ms: 1, operation }, &mut changes);
+        let response = self.state.apply(self.log_index, Command::new(1, operation), &mut changes);
         assert!(matches!(response, Response::Done | Response::Flag(true)), "{response:?}");
     }
 

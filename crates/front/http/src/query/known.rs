@@ -19,6 +19,7 @@ pub(crate) enum Kind {
 pub(crate) fn kind_of(name: &str) -> Option<Kind> {
     Some(match name {
         "acls"
+        | "at"
         | "before"
         | "cached"
         | "cas"
@@ -41,6 +42,7 @@ pub(crate) fn kind_of(name: &str) -> Option<Kind> {
         | "max_stale"
         | "merge-central-config"
         | "must-exist"
+        | "partial"
         | "passing"
         | "pem"
         | "pretty"
@@ -50,7 +52,9 @@ pub(crate) fn kind_of(name: &str) -> Option<Kind> {
         | "rehearsal"
         | "relay-factor"
         | "replace-existing-checks"
+        | "since"
         | "stale"
+        | "until"
         | "wait"
         | "wan" => Kind::Setting,
         "access" | "acquire" | "address" | "authmethod" | "below" | "by" | "cluster" | "comment" | "compile-dc"

@@ -13,7 +13,7 @@ use super::acl::{login, own, read, write};
 use super::mesh::{self, NO_PEERING};
 use super::{
     Verb, agent, agent_checks, agent_control, agent_health, agent_host, agent_metrics, agent_services, changes,
-    datacenters, doctor, envoys, explain_connection, explain_dns, grid, inspect, migration, openapi,
+    datacenters, doctor, envoys, explain_connection, explain_dns, grid, history, inspect, migration, openapi,
 };
 use super::{
     authorize, autopilot, ca, catalog, config, coordinate, event, health, intentions, keyring, kv, pool, query, raft,
@@ -47,7 +47,7 @@ const fn delete(needs: Needs, action: Action) -> Verb {
 
 /// The routes of this table, in no order.
 pub(super) fn entries() -> impl Iterator<Item = Entry> {
-    [SERVED, FOR_UI, ACL, AGENT, MESH, INTERNAL].into_iter().flatten().copied()
+    [SERVED, FOR_UI, HISTORY, ACL, AGENT, MESH, INTERNAL].into_iter().flatten().copied()
 }
 
 /// Whether a route exists only while ACLs are enabled.
@@ -174,6 +174,21 @@ const FOR_UI: &[Entry] = &[
     ("/v1/openapi.json", &[get(Nothing, run!(openapi::get))]),
     ("/v1/search/kv", &[get(Sees(Key), run!(inspect::keys))]),
     ("/v1/search/locks", &[get(Sees(Key), inspect::LOCKS)]),
+];
+
+/// Our own. The permissions are those for keys and for `service-defaults`.
+const HISTORY: &[Entry] = &[
+    ("/v1/history/as-of/", &[get(To(Key, Write), run!(history::as_of))]),
+    ("/v1/history/config/", &[get(To(Service, Read), run!(history::config_versions))]),
+    ("/v1/history/kv/", &[get(To(Key, Read), run!(history::key_versions))]),
+    ("/v1/history/purge/", &[put(To(Operator, Write), run!(history::purge))]),
+    ("/v1/history/timeline", &[get(Sees(Key), run!(history::timeline))]),
+    ("/v1/history/undo/", &[put(To(Key, Write), run!(history::undo))]),
+    (
+        "/v1/operator/history",
+        &[get(To(Operator, Read), history::STATUS), put(To(Operator, Write), run!(history::configure))],
+    ),
+    ("/v1/operator/load", &[get(To(Operator, Read), history::LOAD)]),
 ];
 
 const READ_ACL: Needs = To(Acl, Read);

@@ -5,6 +5,7 @@ use quorate_mesh::{Entry, Kind};
 use serde_json::Value;
 
 use super::connect::{get, put};
+use super::history;
 use super::output::{Failure, load_text, note, print, print_raw, require};
 use crate::flags::{ConfigCommand, ConfigDeleteFlags, ConfigListFlags, ConfigReadFlags, ConfigWriteFlags};
 
@@ -17,6 +18,8 @@ pub(super) async fn run(command: ConfigCommand) -> Result<(), Failure> {
         ConfigCommand::Read(flags) => read(&flags).await,
         ConfigCommand::List(flags) => list(&flags).await,
         ConfigCommand::Delete(flags) => delete(&flags).await,
+        ConfigCommand::History(flags) => history::of_config(flags).await,
+        ConfigCommand::Undo(flags) => history::undo_config(flags).await,
     }
 }
 
@@ -57,11 +60,14 @@ async fn write(flags: &ConfigWriteFlags) -> Result<(), Failure> {
     print(format!("Config entry written: {id}"))
 }
 
-async fn read(ConfigReadFlags { kind, name, rest }: &ConfigReadFlags) -> Result<(), Failure> {
+async fn read(ConfigReadFlags { as_of, kind, name, rest }: &ConfigReadFlags) -> Result<(), Failure> {
     require(kind, NO_KIND)?;
     require(name, NO_NAME)?;
     let failed = format!("Error reading config entry {kind}/{name}");
     Kind::parse(kind).map_err(Failure::of(&failed))?;
+    if let Some(moment) = as_of {
+        return history::print_past_entry(&rest.agent, kind, name, moment).await;
+    }
     let client = rest.agent.client().await?;
     let answer = client.raw_get(&format!("/v1/config/{kind}/{name}"), &[("pretty", "")], &rest.agent.query()).await;
     print_raw(answer.and_then(RawAnswer::success).map_err(Failure::of(&failed))?.trim_ascii_end())

@@ -7,6 +7,7 @@ mod config;
 mod dns;
 mod facts;
 mod layout;
+mod mishap;
 mod ports;
 mod probes;
 mod processes;

@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::config::load;
 use super::connect::{get, put};
+use super::history;
 use super::output::{Failure, columns, go_json, print, print_block, table};
 use crate::exit;
 use crate::flags::{EntryFlags, IntentionCommand, IntentionCreateFlags, IntentionMatchFlags};
@@ -24,6 +25,8 @@ pub(super) async fn run(command: IntentionCommand) -> Result<(), Failure> {
         IntentionCommand::List(flags) => list(&flags).await,
         IntentionCommand::Match(flags) => matching(&flags).await,
         IntentionCommand::Delete(flags) => delete(&flags).await,
+        IntentionCommand::History(flags) => history::of_intentions(flags).await,
+        IntentionCommand::Undo(flags) => history::undo_intentions(flags).await,
     }
 }
 

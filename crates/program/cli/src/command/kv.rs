@@ -6,6 +6,7 @@ use quorate_api::KvPair;
 use quorate_api::client::{Delete, PutCondition, Write};
 use quorate_base::text_file;
 
+use super::history::read_past;
 use super::output::{Failure, at_most_one, columns, data, print, print_raw, text};
 use crate::flags::{KvDeleteFlags, KvGetFlags, KvPutFlags};
 use quorate_base::printable;
@@ -18,32 +19,55 @@ pub(super) async fn get(flags: KvGetFlags) -> Result<(), Failure> {
     if key.is_empty() && !keys && !recurse {
         return Err(Failure::new("Error! Missing KEY argument"));
     }
+    let form = Form { is_base64: flags.base64.unwrap_or(false), is_detailed: flags.detailed.unwrap_or(false) };
+    if let Some(moment) = &flags.as_of {
+        if keys {
+            return Err(Failure::new("Cannot specify both -as-of and -keys!"));
+        }
+        let past = read_past(&flags.agent, &key, recurse, moment).await?;
+        if recurse {
+            return form.print_all(&past.entries).and_then(|()| past.check_complete());
+        }
+        return past.check_complete().and_then(|()| form.print_one(&key, past.entries.first()));
+    }
     let client = flags.agent.client().await?;
     let query = flags.agent.query();
     let failed = "Error querying Consul agent";
-    let is_base64 = flags.base64.unwrap_or(false);
-    let is_detailed = flags.detailed.unwrap_or(false);
     if keys {
         let keys = client.kv_keys(&key, &flags.separator, &query).await.map_err(Failure::of(failed))?;
-        return keys.value.iter().try_for_each(print);
+        keys.value.iter().try_for_each(print)
+    } else if recurse {
+        form.print_all(&client.kv_list(&key, &query).await.map_err(Failure::of(failed))?.value)
+    } else {
+        form.print_one(&key, client.kv_get(&key, &query).await.map_err(Failure::of(failed))?.value.as_ref())
     }
-    if !recurse {
-        let pair = client.kv_get(&key, &query).await.map_err(Failure::of(failed))?.value;
+}
+
+/// How keys are printed.
+struct Form {
+    is_base64: bool,
+    is_detailed: bool,
+}
+
+impl Form {
+    fn print_one(&self, key: &str, pair: Option<&KvPair<'_>>) -> Result<(), Failure> {
         let pair = pair.ok_or_else(|| Failure::new(format!("Error! No key exists at: {key}")))?;
-        return print_raw(if is_detailed { details(&pair, is_base64) } else { value(&pair, is_base64) });
+        print_raw(if self.is_detailed { details(pair, self.is_base64) } else { value(pair, self.is_base64) })
     }
-    let pairs = client.kv_list(&key, &query).await.map_err(Failure::of(failed))?.value;
-    for (position, pair) in pairs.iter().enumerate() {
-        if !is_detailed {
-            print_raw([printable::line(&pair.key).as_bytes(), b":", &value(pair, is_base64)].concat())?;
-            continue;
+
+    fn print_all(&self, pairs: &[KvPair<'_>]) -> Result<(), Failure> {
+        for (position, pair) in pairs.iter().enumerate() {
+            if !self.is_detailed {
+                print_raw([printable::line(&pair.key).as_bytes(), b":", &value(pair, self.is_base64)].concat())?;
+                continue;
+            }
+            print_raw(details(pair, self.is_base64))?;
+            if position + 1 < pairs.len() {
+                print("")?;
+            }
         }
-        print_raw(details(pair, is_base64))?;
-        if position + 1 < pairs.len() {
-            print("")?;
-        }
+        Ok(())
     }
-    Ok(())
 }
 
 /// Writes a key.

@@ -3,19 +3,23 @@
 //! The format is Consul's, so that each can import what the other exports. Keys are taken literally, while Consul's
 //! import cleans them like paths and turns `a//b` into `a/b`.
 
+use std::fs::File;
 use std::io::IsTerminal as _;
 use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_api::{Bytes64, TxnKv, go_json};
+use quorate_api::{Bytes64, KvPair, TxnKv, go_json};
+use quorate_state::Record;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
+use super::history::read_past;
 use super::key_transactions::{OPERATIONS_MAX, run};
 use super::kv::key_of;
 use super::output::{Failure, go_json, note, print, print_raw, text_data, write};
 use super::progress::Progress;
+use super::snapshot::{cannot_open, read_archive};
 use crate::flags::{KvExportFlags, KvImportFlags};
 use quorate_base::printable;
 
@@ -59,10 +63,37 @@ impl Imported {
 /// Prints all keys under a prefix.
 pub(super) async fn export(flags: KvExportFlags) -> Result<(), Failure> {
     let prefix = key_of(flags.arguments)?;
-    let client = flags.agent.client().await?;
-    let pairs =
-        client.kv_list(&prefix, &flags.agent.query()).await.map_err(Failure::of("Error querying Consul agent"))?;
-    let exported = pairs.value.iter().map(|pair| Exported {
+    if let Some(path) = &flags.snapshot {
+        return print_export(&keys_in_snapshot(path, &prefix)?);
+    }
+    if let Some(moment) = &flags.as_of {
+        let past = read_past(&flags.agent, &prefix, true, moment).await?;
+        return print_export(&past.entries).and_then(|()| past.check_complete());
+    }
+    let pairs = flags.agent.client().await?.kv_list(&prefix, &flags.agent.query()).await;
+    print_export(&pairs.map_err(Failure::of("Error querying Consul agent"))?.value)
+}
+
+/// The keys with a prefix in a snapshot. Its checksums come last, so all of it is read first.
+fn keys_in_snapshot(path: &Path, prefix: &str) -> Result<Vec<KvPair<'static>>, Failure> {
+    let mut file = File::open(path).map_err(|error| cannot_open(path, &error))?;
+    let pair = |record: &Record| match record {
+        Record::Key(key, entry) if key.as_bytes().starts_with(prefix.as_bytes()) => Some(KvPair {
+            key: String::from_utf8_lossy(key.as_bytes()).into_owned().into(),
+            flags: entry.flags,
+            value: Some(Bytes64(entry.value.to_vec().into())),
+            ..KvPair::default()
+        }),
+        _ => None,
+    };
+    let mut pairs = Vec::new();
+    let read = read_archive(&mut file, |_, records| pairs.extend(records.iter().filter_map(pair)));
+    read.map_err(Failure::of("Error reading snapshot"))?;
+    Ok(pairs)
+}
+
+fn print_export(pairs: &[KvPair<'_>]) -> Result<(), Failure> {
+    let exported = pairs.iter().map(|pair| Exported {
         key: &pair.key,
         flags: pair.flags,
         value: STANDARD.encode(pair.value_bytes()),

@@ -19,6 +19,7 @@ mod explain;
 mod failover;
 mod grid;
 mod hand_back;
+mod history;
 mod import;
 mod intention;
 mod key_transactions;
@@ -67,6 +68,8 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Kv(KvCommand::Delete(flags)) => kv::delete(flags).await,
         Command::Kv(KvCommand::Export(flags)) => kv_transfer::export(flags).await,
         Command::Kv(KvCommand::Import(flags)) => kv_transfer::import(flags).await,
+        Command::Kv(KvCommand::History(flags)) => history::of_key(flags).await,
+        Command::Kv(KvCommand::Undo(flags)) => history::undo_keys(flags).await,
         Command::Snapshot(SnapshotCommand::Save(flags)) => snapshot::save(flags).await,
         Command::Snapshot(SnapshotCommand::Restore(flags)) => snapshot::restore(flags).await,
         Command::Snapshot(SnapshotCommand::Agent(flags)) => Box::pin(snapshot_agent::run(*flags, agent)).await,
@@ -76,6 +79,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Operator(OperatorCommand::Autopilot(command)) => autopilot::run(command).await,
         Command::Operator(OperatorCommand::Datacenters(command)) => datacenters::run(command).await,
         Command::Operator(OperatorCommand::HandBack(flags)) => hand_back::hand_back(&flags, agent),
+        Command::Operator(OperatorCommand::History(command)) => history::operate(command).await,
         Command::Operator(OperatorCommand::Raft(RaftCommand::Recover(flags))) => operator::recover(&flags, agent),
         Command::Operator(OperatorCommand::Raft(RaftCommand::RemovePeer(flags))) => operator::remove_peer(flags).await,
         Command::Operator(OperatorCommand::Raft(RaftCommand::TransferLeader(flags))) => {
@@ -122,6 +126,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Rtt(flags) => rtt::rtt(flags).await,
         Command::Services(ServicesCommand::Register(flags)) => services::register(flags).await,
         Command::Services(ServicesCommand::Deregister(flags)) => services::deregister(flags).await,
+        Command::Timeline(flags) => history::timeline(flags).await,
         Command::Tls(TlsCommand::Ca(TlsCaCommand::Create(flags))) => tls::create_ca(flags),
         Command::Tls(TlsCommand::Ca(TlsCaCommand::Roots(flags))) => tls::print_roots(&flags).await,
         Command::Tls(TlsCommand::Ca(TlsCaCommand::Rotate(flags))) => tls::rotate(&flags).await,

@@ -2,6 +2,7 @@
 
 use clap::{Args, Subcommand};
 
+use super::history::{ConfigHistoryFlags, NamedHistoryFlags, UndoFlags, undo_help};
 use super::{AgentFlags, go_bool, go_uint, key_value};
 
 /// What to do with config entries.
@@ -20,6 +21,13 @@ pub(crate) enum ConfigCommand {
     /// Deletes an entry.
     #[command(after_help = "Example: quorate config delete -kind=service-defaults -name=web")]
     Delete(ConfigDeleteFlags),
+    /// Prints the versions of an entry, newest first, with what each one changed.
+    #[command(after_help = "Example: quorate config history -kind=service-defaults -name=web")]
+    History(ConfigHistoryFlags),
+    /// Takes back one change to an entry.
+    #[command(after_help = undo_help("config"))]
+    #[command(override_usage = "quorate config undo [OPTIONS] INDEX")]
+    Undo(UndoFlags),
 }
 
 /// What to do with intentions.
@@ -48,6 +56,14 @@ pub(crate) enum IntentionCommand {
     #[command(after_help = "Example: quorate intention delete web db")]
     #[command(override_usage = "quorate intention delete [OPTIONS] ID | SOURCE DESTINATION")]
     Delete(EntryFlags),
+    /// Prints the versions of the intentions with one destination, newest first.
+    #[command(after_help = "Example: quorate intention history db")]
+    #[command(override_usage = "quorate intention history [OPTIONS] DESTINATION")]
+    History(NamedHistoryFlags),
+    /// Takes back one change to intentions.
+    #[command(after_help = undo_help("intention"))]
+    #[command(override_usage = "quorate intention undo [OPTIONS] INDEX")]
+    Undo(UndoFlags),
 }
 
 #[derive(Debug, Args)]
@@ -72,6 +88,9 @@ pub(crate) struct ConfigWriteFlags {
 
 #[derive(Debug, Args)]
 pub(crate) struct ConfigReadFlags {
+    /// Read the past: at an index, at a time such as 2027-01-04T03:00:00Z, or this long ago, such as 15m.
+    #[arg(long, value_name = "MOMENT")]
+    pub(crate) as_of: Option<String>,
     /// The kind, such as service-defaults.
     #[arg(long, default_value = "", hide_default_value = true)]
     pub(crate) kind: String,

@@ -19,6 +19,7 @@ mod explain;
 mod failover;
 mod go_style;
 mod grid;
+mod history;
 mod login;
 #[cfg(feature = "consul")]
 mod migrate;
@@ -50,6 +51,7 @@ pub(crate) use self::failover::*;
 use self::go_style::Rewritten;
 pub(crate) use self::go_style::{Misuse, is_switch, names};
 pub(crate) use self::grid::*;
+pub(crate) use self::history::*;
 pub(crate) use self::login::*;
 #[cfg(feature = "consul")]
 pub(crate) use self::migrate::*;
@@ -218,6 +220,9 @@ pub(crate) enum Command {
     /// Registers and deregisters services with the agent.
     #[command(subcommand, after_help = "Example: quorate services register web.hcl")]
     Services(ServicesCommand),
+    /// Prints what has changed in the cluster, when, and who did it.
+    #[command(after_help = "Examples: quorate timeline -since=1h\n          quorate timeline -service=web")]
+    Timeline(TimelineFlags),
     /// Creates certificate authorities and certificates.
     #[command(subcommand, after_help = "Examples: quorate tls ca create\n          quorate tls cert create -server")]
     Tls(TlsCommand),
@@ -283,18 +288,29 @@ pub(crate) enum KvCommand {
     #[command(override_usage = "quorate kv put [OPTIONS] KEY [DATA]")]
     Put(KvPutFlags),
     /// Deletes a key, or all keys under a prefix.
-    #[command(after_help = "With -recurse and an empty or missing prefix, it deletes every key.\n\n\
-        Example: quorate kv delete -recurse config/")]
+    #[command(
+        after_help = "With -recurse and an empty or missing prefix, it deletes every key. `kv undo` takes a deletion back.\n\n\
+        Example: quorate kv delete -recurse config/"
+    )]
     #[command(override_usage = "quorate kv delete [OPTIONS] KEY_OR_PREFIX")]
     Delete(KvDeleteFlags),
     /// Prints the keys under a prefix as JSON, for `kv import`.
-    #[command(after_help = "Example: quorate kv export config/ >config.json")]
+    #[command(after_help = "Examples: quorate kv export config/ >config.json\n          \
+        quorate kv export -snapshot=backup.snap config/ | quorate kv import -")]
     #[command(override_usage = "quorate kv export [OPTIONS] [PREFIX]")]
     Export(KvExportFlags),
     /// Writes the keys of a `kv export`. DATA is the JSON itself, @FILE, or - for standard input.
     #[command(after_help = "Example: quorate kv import @config.json")]
     #[command(override_usage = "quorate kv import [OPTIONS] DATA")]
     Import(KvImportFlags),
+    /// Prints the versions of a key, newest first, with what each one changed.
+    #[command(after_help = "Example: quorate kv history config/limit")]
+    #[command(override_usage = "quorate kv history [OPTIONS] KEY")]
+    History(NamedHistoryFlags),
+    /// Takes back one write, transaction or recursive delete.
+    #[command(after_help = history::undo_help("kv"))]
+    #[command(override_usage = "quorate kv undo [OPTIONS] INDEX")]
+    Undo(KvUndoFlags),
 }
 
 /// What to do with snapshots.
@@ -390,6 +406,9 @@ pub(crate) struct AgentFlags {
 
 #[derive(Debug, Args)]
 pub(crate) struct KvGetFlags {
+    /// Read the past: at an index, at a time such as 2027-01-04T03:00:00Z, or this long ago, such as 15m.
+    #[arg(long, value_name = "MOMENT")]
+    pub(crate) as_of: Option<String>,
     /// Print values in base64.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) base64: Option<bool>,
@@ -462,6 +481,12 @@ pub(crate) struct KvDeleteFlags {
 
 #[derive(Debug, Args)]
 pub(crate) struct KvExportFlags {
+    /// Read the past: at an index, at a time such as 2027-01-04T03:00:00Z, or this long ago, such as 15m.
+    #[arg(long, value_name = "MOMENT")]
+    pub(crate) as_of: Option<String>,
+    /// Read this snapshot instead of the cluster. That needs no agent.
+    #[arg(long, value_name = "FILE", conflicts_with = "as_of")]
+    pub(crate) snapshot: Option<std::path::PathBuf>,
     #[command(flatten)]
     pub(crate) agent: AgentFlags,
     /// The prefix; default all keys.

@@ -4,6 +4,7 @@ use clap::{Args, Subcommand};
 use quorate_base::duration::GoDuration;
 
 use super::datacenters::DatacentersCommand;
+use super::history::HistoryCommand;
 use super::{HttpFlags, go_bool, go_duration, go_uint};
 
 /// What `raft recover` is for.
@@ -28,6 +29,9 @@ pub(crate) enum OperatorCommand {
     /// Returns a client agent's data directory to Consul.
     #[command(after_help = HAND_BACK_HELP)]
     HandBack(HandBackFlags),
+    /// Shows and changes what the history keeps.
+    #[command(subcommand, after_help = "Example: quorate operator history status")]
+    History(HistoryCommand),
     /// Shows the Raft cluster.
     #[command(subcommand, after_help = "Example: quorate operator raft list-peers")]
     Raft(RaftCommand),

@@ -66,6 +66,7 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
         | Record::Staged(_)
         | Record::Federation(_)
         | Record::Migration(_)
+        | Record::History(_)
         | Record::Ca(_) => {}
     }
 }

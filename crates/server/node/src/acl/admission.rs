@@ -95,7 +95,7 @@ impl Acl {
             // The state has changed since the operation was admitted, and now it may need a permission.
             return Needs { permissions, state: &state }.operation(operation).map(|()| None);
         }
-        let command = Command { now_ms: 0, operation: operation.clone() };
+        let command = Command::new(0, operation.clone());
         Ok(Some(state.apply(state.index() + 1, command, &mut Changes::default())))
     }
 }

@@ -56,6 +56,11 @@ impl Acl {
         permissions.accessor().filter(|accessor| is_trusted && *accessor != ANONYMOUS_TOKEN)
     }
 
+    /// What it takes to find a key without knowing its name.
+    pub(crate) fn key_access(&self) -> Access {
+        if self.config().is_some_and(|config| config.has_key_list_policy) { List } else { Read }
+    }
+
     /// Refuses the queries that are refused as a whole. All others are filtered.
     pub(crate) fn check_query(&self, permissions: &Permissions, query: &Query) -> Decision {
         if permissions.caller().is_borrower() && !permissions.is_granted_the_catalog() {
@@ -170,6 +175,7 @@ pub(super) fn is_void(operation: &Operation, state: &State) -> bool {
         | Operation::SetServiceCa(_)
         | Operation::AdvanceIndex
         | Operation::SetManualIps(..)
+        | Operation::History(_)
         | Operation::Migrate(..)
         | Operation::Config(_)
         | Operation::Acl(_)
@@ -194,10 +200,7 @@ fn writes(step: &TxnOperation) -> bool {
 }
 
 fn all_keys(permissions: &Permissions, access: Access, prefix: &Key) -> Decision {
-    match permissions.allows_all_under(Resource::Key, access, prefix.as_bytes()) {
-        true => Ok(()),
-        false => Err(permissions.lacks(Resource::Key, access, prefix.as_bytes())),
-    }
+    permissions.require_all_under(Resource::Key, access, prefix.as_bytes())
 }
 
 /// A copy is never filtered: what is left out would be deleted. With `acl:write`, one could take a snapshot anyway.
@@ -252,6 +255,7 @@ impl Needs<'_> {
             | Operation::SetServiceCa(_)
             | Operation::AdvanceIndex
             | Operation::Migrate(..)
+            | Operation::History(_)
             | Operation::SetCa(_) => Err(Refusal::denied_without_reason()),
         }
     }

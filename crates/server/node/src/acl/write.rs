@@ -48,7 +48,7 @@ impl Acl {
 impl AclWriter {
     pub(crate) async fn change(&self, permissions: &Permissions, request: AclRequest, wait: LeaderWait) -> Written {
         // A client agent without ACLs leaves the decision to the servers.
-        let leader = self.lead(wait).await?;
+        let leader = self.lead(wait).await?.by(permissions.author());
         match request {
             AclRequest::Bootstrap(secret) => self.bootstrap(leader, secret).await,
             AclRequest::CreateToken(token, ttl_ns) => {

@@ -7,10 +7,12 @@ mod controller;
 mod duties;
 mod govern;
 
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
+use quorate_protocol::history::LoadSample;
 use quorate_protocol::{ReadError, ServerHealth};
 use quorate_state::{Autopilot, Registration};
 use tokio::sync::watch;
@@ -38,6 +40,7 @@ pub struct LeaderState {
     /// The restore that was unfinished when this server started.
     interrupted_restore: Option<Uuid>,
     servers_health: Mutex<Vec<ServerHealth>>,
+    load: Mutex<VecDeque<LoadSample>>,
     controller: Mutex<Option<Weak<dyn Controller>>>,
     gateway: OnceLock<Weak<dyn FailoverGateway>>,
 }
@@ -63,6 +66,7 @@ impl LeaderState {
             tombstone_ttl,
             interrupted_restore,
             servers_health: Mutex::default(),
+            load: Mutex::default(),
             controller: Mutex::default(),
             gateway: OnceLock::new(),
         }
@@ -93,5 +97,16 @@ impl LeaderState {
     pub(crate) async fn ask_servers_health(&self, wait: LeaderWait) -> Result<Vec<ServerHealth>, ReadError> {
         self.role.lead(wait).await?;
         Ok(self.servers_health().clone())
+    }
+
+    /// How busy the servers have been in this server's last term as leader, oldest first.
+    fn load(&self) -> MutexGuard<'_, VecDeque<LoadSample>> {
+        self.load.lock().or_abort()
+    }
+
+    /// Returns how busy the servers have been, after confirming that this server leads.
+    pub(crate) async fn ask_load(&self, wait: LeaderWait) -> Result<Vec<LoadSample>, ReadError> {
+        self.role.lead(wait).await?;
+        Ok(self.load().iter().cloned().collect())
     }
 }

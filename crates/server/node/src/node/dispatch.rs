@@ -76,6 +76,9 @@ impl Node {
                 Reply::Control(self.leader.ask_gateway(accessor, *access, message.clone()).await?)
             }
             Body::Doctor(request) => Box::pin(self.doctor.serve(caller, request)).await?,
+            Body::History(request, consistency) => {
+                Box::pin(self.serve_history(&permissions, request, *consistency, wait)).await?
+            }
             Body::Resolve => Reply::Holder(self.acl.holder(caller, wait).await?),
             Body::Ask(_) | Body::Events(_) => return Err(Refusal::stopping()),
         })

@@ -5,6 +5,7 @@ pub(crate) mod config;
 mod dispatch;
 mod encoded;
 pub(crate) mod handle;
+mod history;
 mod pipeline;
 pub(crate) mod restore;
 

@@ -1,7 +1,7 @@
 //! Answers searches and explanations on a server's state, on another thread.
 
 use quorate_protocol::inspect::{self, Inspect, Inspected};
-use quorate_protocol::{Access, Consistency, Permissions, Refusal, Reply, Resource};
+use quorate_protocol::{Consistency, Permissions, Refusal, Reply, Resource};
 use quorate_state::Key;
 
 use super::Reads;
@@ -35,8 +35,7 @@ impl Reads {
 
     /// Which keys a caller may find without knowing their names.
     fn key_filter(&self, permissions: Permissions) -> impl Fn(&Key) -> bool + use<> {
-        let needs_list = self.acl.config().is_some_and(|config| config.has_key_list_policy);
-        let access = if needs_list { Access::List } else { Access::Read };
+        let access = self.acl.key_access();
         move |key| permissions.allows(Resource::Key, access, key.as_bytes())
     }
 }

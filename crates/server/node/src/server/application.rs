@@ -10,13 +10,19 @@ use quorate_consensus::{
     Application, Commands, RestoreError, SnapshotRecords, SnapshotSink, SnapshotSource, UnreadableCommand,
 };
 use quorate_protocol::codec::{self, Malformed};
-use quorate_state::{Changes, Command, Response, State, StateBuilder};
+use quorate_state::history::{Entry, Event, Gap, KeyChange, Log, What};
+use quorate_state::{Author, Changes, Command, Response, State, StateBuilder};
 use tokio::time::Instant;
+use tracing::field::display;
+use tracing::{info, warn};
 
 use crate::store::Store;
 
 /// A batch that touches this many topics has changed so much that freeing the previous state may take a long time.
 const TOPICS_MANY: usize = 1024;
+
+/// A write that changes this many keys is logged. No transaction has as many steps, so it takes a recursive delete.
+const KEYS_MANY: u32 = 129;
 
 /// How often to check whether readers still hold an old state. Until they let go, it only costs memory.
 const RETIRED_POLL: Duration = Duration::from_millis(100);
@@ -26,6 +32,8 @@ pub(crate) struct Replicated {
     state: State,
     host: Host,
     store: Arc<Store>,
+    /// The index of the last change to keys that was looked at for the log.
+    reported: u64,
     #[cfg(feature = "sabotage")]
     sabotage: crate::sabotage::Running,
 }
@@ -36,9 +44,48 @@ impl Replicated {
             state: State::default(),
             host,
             store,
+            reported: 0,
             #[cfg(feature = "sabotage")]
             sabotage: crate::sabotage::Running::default(),
         }
+    }
+
+    /// Logs the last change to keys if it is new and large, with the index by which it can be undone.
+    fn report_bulk_change(&mut self) {
+        let Some(entry) = last_change_to_keys(&self.state).filter(|entry| entry.index > self.reported) else { return };
+        self.reported = entry.index;
+        let index = entry.index;
+        let accessor = if let Author::Token(accessor) = entry.author { Some(display(accessor)) } else { None };
+        match (&entry.what, entry.what.event()) {
+            (What::Key(KeyChange { keys_in_command: keys @ KEYS_MANY.., .. }), _) => {
+                info!(index, keys, accessor, "one write changed or deleted many keys");
+            }
+            (_, Some(Event::KeysUnknown(_, Gap::TooLarge(keys)))) => {
+                warn!(
+                    index,
+                    keys, accessor, "one write changed or deleted too many keys for the history; it can't be undone"
+                );
+            }
+            _ => {}
+        }
+    }
+
+    /// Logs that a restore, which is not published yet, has turned old values off.
+    fn report_restore(&self) {
+        let keeps_values = |state: &State| state.history().is_some_and(|history| history.settings().keeps_values);
+        let before = self.store.published();
+        if before.restored() != self.state.restored() && keeps_values(&before) && !keeps_values(&self.state) {
+            warn!(
+                "the snapshot may be from a different cluster, so old values are no longer kept and nothing can be undone; \
+                 exclude your secrets and turn them on with quorate operator history set"
+            );
+        }
+    }
+
+    /// Publishes a state that was loaded. Its changes are old news.
+    fn publish_loaded(&mut self) {
+        self.reported = last_change_to_keys(&self.state).map_or(0, |entry| entry.index);
+        self.publish(&Changes::everything());
     }
 
     /// Publishes a batch to readers, then wakes the watchers of the topics it touched.
@@ -53,6 +100,10 @@ impl Replicated {
             self.store.follow_migration(record);
         }
     }
+}
+
+fn last_change_to_keys(state: &State) -> Option<&Entry> {
+    state.history()?.newest(Log::Keys)
 }
 
 /// Frees a state that a long batch replaced, once its last reader is done with it. It may be the last to hold a million
@@ -99,6 +150,10 @@ impl Application for Replicated {
             self.sabotage.spoil_state(&mut self.state, index, &command, &mut changes);
             responses.push(self.state.apply(index, command, &mut changes));
             self.store.metrics.applied(kind, started.elapsed());
+            self.report_bulk_change();
+        }
+        if changes.everything {
+            self.report_restore();
         }
         #[cfg(feature = "sabotage")]
         self.sabotage.spoil_changes(&mut changes);
@@ -116,7 +171,7 @@ impl Application for Replicated {
     }
 
     fn end_replay(&mut self) {
-        self.publish(&Changes::everything());
+        self.publish_loaded();
     }
 
     fn snapshot(&self) -> Box<dyn SnapshotSource> {
@@ -134,7 +189,7 @@ impl Application for Replicated {
             }
         }
         self.state = builder.finish();
-        self.publish(&Changes::everything());
+        self.publish_loaded();
         Ok(())
     }
 }

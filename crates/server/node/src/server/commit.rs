@@ -3,7 +3,7 @@
 use quorate_consensus::{Command as Proposal, Role};
 use quorate_protocol::codec::NeedsNewerFormat;
 use quorate_protocol::{ProposeError, ReadError, Refusal, codec};
-use quorate_state::{Command, Operation, Refusal as StateRefusal, Response};
+use quorate_state::{Author, Command, FORMAT_OF_HISTORY, Operation, Refusal as StateRefusal, Response};
 use tokio::time::Instant;
 
 use super::leadership::leader_of;
@@ -27,26 +27,43 @@ type Attempt = Result<Response, NeedsNewerFormat>;
 pub(crate) struct Leading<'a> {
     pub(crate) server: &'a Server,
     wait: LeaderWait,
+    author: Author,
 }
 
 impl Leading<'_> {
+    /// Commits on behalf of somebody other than the cluster.
+    pub(crate) fn by(self, author: Author) -> Self {
+        Self { author, ..self }
+    }
+
     /// Commits an operation. Fails if the state refuses it, or if leadership has passed to a different server by now.
     pub(crate) async fn commit(self, operation: &Operation) -> Result<Response, Refusal> {
-        accepted(self.server.commit(operation, None, self.wait).await?)
+        accepted(self.server.commit_by(self.author, operation, None, self.wait).await?)
     }
 }
 
 impl Server {
     /// Makes sure that this server leads and has everything that was committed before the call.
     pub(crate) async fn lead(&self, wait: LeaderWait) -> Result<Leading<'_>, ReadError> {
-        self.confirm_leadership(wait).await.map(|()| Leading { server: self, wait })
+        self.confirm_leadership(wait).await.map(|()| Leading { server: self, wait, author: Author::Cluster })
+    }
+
+    /// Commits an operation of the cluster's own. See [`Self::commit_by`].
+    pub(crate) async fn commit(
+        &self,
+        operation: &Operation,
+        term: Option<u64>,
+        wait: LeaderWait,
+    ) -> Result<Committed, ProposeError> {
+        self.commit_by(Author::Cluster, operation, term, wait).await
     }
 
     /// Commits and applies an operation, and returns the state's response. If there is no leader, waits a little for
     /// one. An operation that needs a format that is not automatic finalizes the upgrade, unless it is a leader's duty,
     /// which names a `term`.
-    pub(crate) async fn commit(
+    pub(crate) async fn commit_by(
         &self,
+        author: Author,
         operation: &Operation,
         term: Option<u64>,
         wait: LeaderWait,
@@ -62,9 +79,9 @@ impl Server {
                 Err(error) => Ok(Ok(refused(error))),
             };
         }
-        match self.commit_in_active_format(operation, term, wait).await? {
+        match self.commit_in_active_format(author, operation, term, wait).await? {
             Err(lack) if lack.needed > automatic_max && term.is_none() => {
-                Box::pin(self.finalize_and_commit(operation, lack, wait)).await
+                Box::pin(self.finalize_and_commit(author, operation, lack, wait)).await
             }
             committed => Ok(committed.map_err(Refusal::from)),
         }
@@ -72,20 +89,22 @@ impl Server {
 
     async fn finalize_and_commit(
         &self,
+        author: Author,
         operation: &Operation,
         lack: NeedsNewerFormat,
         wait: LeaderWait,
     ) -> Result<Committed, ProposeError> {
         match self.finalize(lack.needed, "a write needs it", wait).await {
-            Ok(()) => Ok(self.commit_in_active_format(operation, None, wait).await?.map_err(Refusal::from)),
+            Ok(()) => Ok(self.commit_in_active_format(author, operation, None, wait).await?.map_err(Refusal::from)),
             Err(NotActivated::NotCommitted(error)) => Err(error),
             Err(error) => Ok(Err(Refusal::NeedsNewerFormat(format!("{lack}: {error}")))),
         }
     }
 
-    /// Like [`commit`](Self::commit), but without finalizing anything.
+    /// Like [`commit_by`](Self::commit_by), but without finalizing anything.
     pub(super) async fn commit_in_active_format(
         &self,
+        author: Author,
         operation: &Operation,
         term: Option<u64>,
         wait: LeaderWait,
@@ -96,7 +115,7 @@ impl Server {
         let deadline = self.router.deadline(started, wait);
         let response = loop {
             // Each attempt gets a new timestamp, or the waiting time would shorten the deadlines that the command sets.
-            match self.propose_once(operation, term).await {
+            match self.propose_once(author, operation, term).await {
                 Err(ProposeError::NotLeader { leader: None }) if Instant::now() < deadline => {
                     next_try(deadline).await;
                 }
@@ -107,18 +126,30 @@ impl Server {
         Ok(response)
     }
 
-    async fn propose_once(&self, operation: &Operation, term: Option<u64>) -> Result<Attempt, ProposeError> {
+    async fn propose_once(
+        &self,
+        author: Author,
+        operation: &Operation,
+        term: Option<u64>,
+    ) -> Result<Attempt, ProposeError> {
         let Timestamp { term: stamped_in, now_ms } = self.timestamp()?;
         // To the sender, fenced servers are like those without a leader: nothing was written, and it may try again.
         if self.store.is_migrating() && self.store.published().is_fenced_against(operation) {
             return Err(ProposeError::NotLeader { leader: None });
         }
-        let bytes = match codec::encode_operation(now_ms, operation, self.store.published().format()) {
+        let format = self.store.published().format();
+        let mut command = Command::new(now_ms, operation.clone());
+        // An older format has no place for these, and all servers must apply the same command.
+        if codec::format_of(operation, format) >= FORMAT_OF_HISTORY {
+            command.author = author;
+            command.wall_offset_ms = self.local.host.wall.now_ms().wrapping_sub(now_ms).cast_signed();
+        }
+        let bytes = match codec::encode_command(&command, format) {
             Ok(bytes) => bytes,
             Err(lack) => return Ok(Err(lack)),
         };
         // This server applies the original command; only the others decode it.
-        let command = Proposal::with_bytes(Command { now_ms, operation: operation.clone() }, bytes);
+        let command = Proposal::with_bytes(command, bytes);
         match self.consensus.propose_in_term(command, term.unwrap_or(stamped_in)).await {
             // This server was elected again meanwhile. The command needs a timestamp of the new term.
             Err(ProposeError::NotLeader { leader: Some((id, _)) }) if id == self.local.id && term.is_none() => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_consensus::{Member, NodeId};
 use quorate_protocol::{Body, ProposeError, Reply, Request, StatusFreshness, message};
-use quorate_state::{Format, Operation, Refusal, Response};
+use quorate_state::{Author, Format, Operation, Refusal, Response};
 use tracing::info;
 
 use super::Server;
@@ -53,7 +53,7 @@ impl Server {
         if memberships.iter().flat_map(|now| now.members.keys()).any(|id| !asked.members.contains_key(id)) {
             return Err(NotActivated::Joined);
         }
-        match self.commit_in_active_format(&Operation::ActivateFormat(format), term, wait).await? {
+        match self.commit_in_active_format(Author::Cluster, &Operation::ActivateFormat(format), term, wait).await? {
             Ok(Response::Refused(refusal)) => Err(NotActivated::Refused(refusal)),
             Err(unknown) => Err(NotActivated::Refused(Refusal::Invalid(unknown.to_string()))),
             Ok(_) => Ok(format),

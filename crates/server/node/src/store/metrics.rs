@@ -143,6 +143,7 @@ impl Metrics {
             | Operation::SetServiceCa(_)
             | Operation::AdvanceIndex
             | Operation::SetManualIps(..)
+            | Operation::History(_)
             | Operation::Migrate(..)
             | Operation::Config(_)
             | Operation::Federation(_)

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use quorate_protocol::{ConfigRequest, Configured, Permissions, Refusal, unexpected};
+use quorate_protocol::{ConfigRequest, Configured, Permissions, Refusal, Revert, unexpected};
 use quorate_state::{ConfigChange, Operation, Response, Topic};
 use tokio::sync::Mutex;
 
@@ -26,6 +26,12 @@ pub(crate) struct ConfigWriter {
     writing: Mutex<()>,
 }
 
+#[derive(Clone)]
+enum Write {
+    Request(ConfigRequest),
+    Revert(Revert),
+}
+
 impl ConfigWriter {
     pub(crate) fn new((local, store, workers): (Arc<Local>, Arc<Store>, Arc<Workers>), role: Role) -> Self {
         Self { local, store, workers, role, queue: Permits::default(), writing: Mutex::default() }
@@ -42,11 +48,25 @@ impl ConfigWriter {
         if !self.local.connect && request.needs_connect() {
             return Err(Refusal::ConnectDisabled);
         }
+        self.write(permissions, Write::Request(request.clone()), wait).await
+    }
+
+    /// Goes back to an earlier version of an entry. That is checked like any other write.
+    pub(crate) async fn revert(
+        &self,
+        permissions: &Permissions,
+        revert: Revert,
+        wait: LeaderWait,
+    ) -> Result<Configured, Refusal> {
+        self.write(permissions, Write::Revert(revert), wait).await
+    }
+
+    async fn write(&self, permissions: &Permissions, write: Write, wait: LeaderWait) -> Result<Configured, Refusal> {
         let _permit = self.queue.take().await?;
         let _writing = self.writing.lock().await;
         // Only a restore, or a change whose client has gone away, can still come in between.
         loop {
-            if let Some(outcome) = self.try_change(permissions.clone(), request.clone(), wait).await? {
+            if let Some(outcome) = self.try_change(permissions.clone(), write.clone(), wait).await? {
                 return Ok(outcome);
             }
         }
@@ -56,10 +76,10 @@ impl ConfigWriter {
     async fn try_change(
         &self,
         permissions: Permissions,
-        request: ConfigRequest,
+        write: Write,
         wait: LeaderWait,
     ) -> Result<Option<Configured>, Refusal> {
-        let leader = self.role.lead(wait).await?;
+        let leader = self.role.lead(wait).await?.by(permissions.author());
         let local = self.local.clone();
         let state = self.store.snapshot();
         if local.remote_primary(&state).is_some() || state.has_read_only_config() {
@@ -67,7 +87,11 @@ impl ConfigWriter {
         }
         let since = state.last_change(&Topic::Config);
         let fresh = (local.host.wall.now_ms(), local.host.random.uuid());
-        let plan = self.workers.run(move || local.site().plan(&state, &permissions, &request, fresh)).await??;
+        let plan = move || match &write {
+            Write::Request(request) => local.site().plan(&state, &permissions, request, fresh),
+            Write::Revert(revert) => local.site().plan_revert(&state, &permissions, revert),
+        };
+        let plan = self.workers.run(plan).await??;
         if let Some(edit) = plan.edit {
             match leader.commit(&Operation::Config(ConfigChange { since, edits: vec![edit] }.into())).await? {
                 Response::Flag(true) => {}

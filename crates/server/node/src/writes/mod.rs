@@ -39,7 +39,11 @@ impl Writes {
         validate::operation(&proposal.operation).map_err(Refusal::Other)?;
         match self.acl.without_effect(permissions, &proposal.operation, wait).await? {
             Some(response) => Ok(response),
-            None => Ok(self.role.commit(&proposal.operation, proposal.term, wait).await?.unwrap_or_else(refused)),
+            None => Ok(self
+                .role
+                .commit(permissions.author(), &proposal.operation, proposal.term, wait)
+                .await?
+                .unwrap_or_else(refused)),
         }
     }
 
@@ -80,7 +84,9 @@ impl Writes {
                 return Ok(TxnAnswer::new(Err(errors), None));
             }
         }
-        match accepted(self.role.commit(&Operation::Txn(txn.operations.clone()), None, wait).await?)? {
+        match accepted(
+            self.role.commit(permissions.author(), &Operation::Txn(txn.operations.clone()), None, wait).await?,
+        )? {
             Response::Txn(outcome) => Ok(TxnAnswer::new(outcome, None)),
             other => Err(unexpected(&other)),
         }

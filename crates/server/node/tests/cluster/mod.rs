@@ -9,6 +9,7 @@ mod doctor;
 mod feed;
 mod forming;
 mod health;
+mod history;
 mod identities;
 mod members;
 mod prepared;

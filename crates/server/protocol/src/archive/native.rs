@@ -147,6 +147,7 @@ fn kind_of(record: &Record) -> Kind {
         | Record::AclBootstrap(_)
         | Record::DocumentsChanged(_)
         | Record::Migration(_)
+        | Record::History(_)
         | Record::LockDelay(..)
         | Record::Mark(..)
         | Record::Staging(..)

@@ -8,7 +8,7 @@ use quorate_state::*;
 
 use super::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
 
-wire_struct!(Command { now_ms, operation });
+wire_struct!(Command { now_ms, operation } hint author since 16 hint wall_offset_ms since 16);
 wire_enum!(Operation {
     1 = Key(operation),
     2 = Txn(operations),
@@ -32,10 +32,11 @@ wire_enum!(Operation {
     20 = Migrate(epoch, step) since 11,
     21 = AdvanceIndex since 12,
     22 = SetManualIps(service, addresses) since 15,
+    23 = History(operation) since 16,
     40 = SetCa(ca) since 5,
 });
 wire_enum!(AclOperation { 1 = Create(entry), 2 = Update(entry), 3 = Delete(id), 4 = Bootstrap(token, reset), 5 = Expire });
-wire_struct!(DocumentChange { since, documents, steps });
+wire_struct!(DocumentChange { since, documents, steps, events since 16 else Vec::new() });
 wire_struct!(KeyOperation { key, verb });
 wire_enum!(KeyVerb {
     1 = Set(value),
@@ -238,6 +239,7 @@ wire_enum!(Record {
     22 = Migration(migration) since 11,
     23 = VirtualIp(entry) since 15,
     24 = LastVirtualIp(offset) since 15,
+    25 = History(record) since 16,
     40 = Ca(ca) since 5,
 });
 

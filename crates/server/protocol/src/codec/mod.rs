@@ -13,6 +13,7 @@
 //! never nests more than one level deep.
 
 mod federation;
+mod history;
 mod layout;
 mod mesh;
 mod migration;
@@ -29,18 +30,18 @@ use wire::{Reader, Wire, Writer};
 /// What the first record of a snapshot starts with if it names the format. No record has this tag.
 const FORMAT_MARK: u8 = 0;
 
-/// Encodes a command for the log, in the active format.
-pub fn encode_command(command: &Command, active: Format) -> Result<Bytes, NeedsNewerFormat> {
-    encode_operation(command.now_ms, &command.operation, active)
-}
-
-/// Encodes an operation with its timestamp for the log, in the active format. An operation that activates a newer
-/// format is written in that one, so that servers which don't know it stop there instead of continuing without it.
-pub fn encode_operation(now_ms: u64, operation: &Operation, active: Format) -> Result<Bytes, NeedsNewerFormat> {
-    let format = match operation {
+/// The format in which an operation is written: the active one, unless it activates a newer one. So servers that don't
+/// know that one stop there instead of continuing without it.
+pub fn format_of(operation: &Operation, active: Format) -> Format {
+    match operation {
         Operation::ActivateFormat(format) => active.max(*format),
         _ => active,
-    };
+    }
+}
+
+/// Encodes a command for the log.
+pub fn encode_command(command: &Command, active: Format) -> Result<Bytes, NeedsNewerFormat> {
+    let format = format_of(&command.operation, active);
     if format > FORMAT_NEWEST {
         return Err(NeedsNewerFormat { needed: format, format: FORMAT_NEWEST });
     }
@@ -48,9 +49,7 @@ pub fn encode_operation(now_ms: u64, operation: &Operation, active: Format) -> R
     let mut bytes = Vec::with_capacity(256);
     bytes.push(format);
     let mut writer = Writer::new(&mut bytes, format);
-    // The fields of a command, in order.
-    now_ms.put(&mut writer);
-    operation.put(&mut writer);
+    command.put(&mut writer);
     writer.finish()?;
     Ok(bytes.into())
 }

@@ -7,6 +7,7 @@
 mod doctor;
 mod federation;
 mod feed;
+mod history;
 mod inspect;
 mod mesh;
 mod placement;

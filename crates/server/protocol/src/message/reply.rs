@@ -36,6 +36,7 @@ wire_enum!(Reply {
     18 = ServiceCa(reply) since 9,
     19 = Configured(outcome) since 9,
     20 = Doctor(reply) since 14,
+    21 = History(outcome, freshness) since 16,
     30 = AuthUrl(url) since 5,
     40 = Roots(roots) since 5,
     41 = Grant(grant) since 5,

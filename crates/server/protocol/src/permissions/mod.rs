@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use quorate_acl::Authorizer;
 pub use quorate_acl::{Access, DefaultPolicy, Resource};
-use quorate_state::{ANONYMOUS_TOKEN, Topic};
+use quorate_state::{ANONYMOUS_TOKEN, Author, Topic};
 use uuid::Uuid;
 
 pub use filter::{AclFilter, HIDDEN};
@@ -106,6 +106,15 @@ impl Permissions {
         }
     }
 
+    /// The caller as the history records it.
+    pub fn author(&self) -> Author {
+        match self.accessor() {
+            Some(accessor) => Author::Token(accessor),
+            None if self.caller.is_itself() => Author::Cluster,
+            None => Author::Unknown,
+        }
+    }
+
     /// A digest of the rules. Tokens with the same rules have the same one.
     pub fn rules_digest(&self) -> Option<&[u8; 32]> {
         self.held.as_ref().map(|held| &held.digest)
@@ -129,6 +138,11 @@ impl Permissions {
     /// Whether the caller has this access to at least one possible name.
     pub fn allows_any(&self, resource: Resource, access: Access) -> bool {
         self.held.as_ref().is_none_or(|held| held.authorizer.allows_any(resource, access))
+    }
+
+    /// Whether the caller has this access to at least one possible name with a prefix.
+    pub fn allows_any_under(&self, resource: Resource, access: Access, prefix: &[u8]) -> bool {
+        self.held.as_ref().is_none_or(|held| held.authorizer.allows_any_under(resource, access, prefix))
     }
 
     /// Decides about an access as a client names it. `None` if the resource has no such access.
@@ -169,6 +183,11 @@ impl Permissions {
     pub fn require(&self, resource: Resource, access: Access, name: impl AsRef<[u8]>) -> Result<(), Refusal> {
         let name = name.as_ref();
         if self.allows(resource, access, name) { Ok(()) } else { Err(self.lacks(resource, access, name)) }
+    }
+
+    /// Refuses unless the caller has this access to every possible name with a prefix.
+    pub fn require_all_under(&self, resource: Resource, access: Access, prefix: &[u8]) -> Result<(), Refusal> {
+        if self.allows_all_under(resource, access, prefix) { Ok(()) } else { Err(self.lacks(resource, access, prefix)) }
     }
 
     /// The refusal that names the missing permission, in Consul's words.

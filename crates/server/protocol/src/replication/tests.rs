@@ -53,7 +53,7 @@ impl Datacenter {
     /// Also checks that a snapshot would bring back the same state.
     fn apply(&mut self, operation: Operation) -> Response {
         self.log_index += 1;
-        let response = self.state.apply(self.log_index, Command { now_ms: 1, operation }, &mut Changes::default());
+        let response = self.state.apply(self.log_index, Command::new(1, operation), &mut Changes::default());
         let mut again = State::from_records();
         self.state.records().for_each(|record| again.push(record));
         assert_eq!(again.finish(), self.state);

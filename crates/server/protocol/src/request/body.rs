@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_mesh::{ConfigQuery, ConfigRequest};
-use quorate_state::{AclEntry, NodeCoordinate, Operation, Response, Secret, Session, SessionId};
+use quorate_state::{AclEntry, Key, NodeCoordinate, Operation, Response, Secret, Session, SessionId};
 
 use super::table::requests;
 use super::{
@@ -15,14 +15,15 @@ use crate::config::Configured;
 use crate::events::{Event, EventList};
 use crate::execute::Execute;
 use crate::freshness::{Consistency, Freshness};
+use crate::history::{HistoryOutcome, HistoryRequest};
 use crate::inspect::{Inspect, Inspected};
+use crate::lease::LEASE_PREFIX;
 use crate::permissions::{Access, Holder, Resource};
 use crate::query::Query;
 use crate::status::{Counts, ServerHealth, Status};
 use crate::txn::{Txn, TxnAnswer};
 
-/// The prefix of the keys of database leases. Reading one is not limited: without its lease, a database stops writing.
-pub const LEASE_PREFIX: &str = "quorate/leases/";
+static ALL_KEYS: Key = Key::EMPTY;
 
 requests! {
     /// What is asked.
@@ -236,6 +237,27 @@ requests! {
             tag: 26 since 14,
             rules: request.rules(),
         }
+        /// Reads or changes the history, or takes a change back.
+        History(request: Box<HistoryRequest>, consistency: Consistency) => {
+            tag: 27 since 16,
+            call: history -> (HistoryOutcome, Freshness) = Reply::History(outcome, freshness) => (*outcome, freshness),
+            consistency: consistency,
+            rules: {
+                let read = |need| Rules::new(Read, ReadRate, Data, Server(*consistency), need);
+                let write = |need| Rules::new(Write, WriteRate, Data, Leader, need);
+                match &**request {
+                    HistoryRequest::Timeline(_) | HistoryRequest::Versions(_) | HistoryRequest::AsOf(_) => {
+                        read(Need::CheckedLater)
+                    }
+                    HistoryRequest::Status => read(Need::OPERATOR_READ),
+                    HistoryRequest::Load => Rules::new(Read, ReadRate, Data, Leader, Need::OPERATOR_READ),
+                    HistoryRequest::Undo(_) => write(Need::CheckedLater),
+                    // Any setting can make the history forget about all keys.
+                    HistoryRequest::Configure(_) => write(Need::OperatorAndKeys(&ALL_KEYS)),
+                    HistoryRequest::Purge(prefix) => write(Need::OperatorAndKeys(prefix)),
+                }
+            },
+        }
     }
 }
 
@@ -272,6 +294,7 @@ impl Proposal {
             | Operation::Config(_)
             | Operation::SetServiceCa(_)
             | Operation::AdvanceIndex
+            | Operation::History(_)
             | Operation::Migrate(..)
             | Operation::SetCa(_) => CheckedBy::OnlyServers,
             Operation::Key(_)

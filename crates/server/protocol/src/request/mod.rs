@@ -26,7 +26,7 @@ use quorate_state::{AclEntry, AclId, Index, Operation, Secret, Token};
 use uuid::Uuid;
 
 pub use self::agent_ca::CaRequest;
-pub use self::body::{Body, LEASE_PREFIX, LoginOutcome};
+pub use self::body::{Body, LoginOutcome};
 pub use self::doctor::DoctorRequest;
 pub use self::federation::FederationRequest;
 pub use self::pool::PoolRequest;

@@ -13,6 +13,7 @@ use crate::error::Refusal;
 use crate::events::EventList;
 use crate::federation::FederationReply;
 use crate::freshness::Freshness;
+use crate::history::HistoryOutcome;
 use crate::inspect::Inspected;
 use crate::permissions::Holder;
 use crate::pool::PoolReply;
@@ -75,6 +76,8 @@ pub enum Reply {
     /// What the doctor found.
     #[from(DoctorReply)]
     Doctor(Box<DoctorReply>),
+    /// What the history says, or why it can't.
+    History(Box<HistoryOutcome>, Freshness),
 }
 
 /// For those who pass on requests of any kind, and so have no [`Call`](super::Call).

@@ -10,6 +10,7 @@ use uuid::Uuid;
 
 use crate::apply::Outcome;
 use crate::effects::Effects;
+use crate::history::{Action, Event};
 use crate::quote;
 use crate::{
     ANONYMOUS_TOKEN, AclEntry, AclId, AclOperation, BindingRule, EXPIRED_TOKENS_MAX, FORMAT_OF_READ_ONLY_POLICY,
@@ -124,6 +125,7 @@ impl State {
         }
         *entry.stamp_mut() = Stamp { created, modified: effects.index };
         touch(&entry.id(), effects);
+        note_written(&entry, effects);
         Arc::make_mut(&mut self.acl).put(entry.clone());
         Ok(entry)
     }
@@ -176,10 +178,11 @@ impl State {
     }
 
     fn remove_acl(&mut self, id: &AclId, effects: &mut Effects) {
-        let global_tokens = match self.acl.get(id) {
-            None => return,
-            Some(AclEntry::Token(token)) if !token.is_local => vec![token],
-            Some(_) => self.acl.global_tokens_of(id),
+        let Some(entry) = self.acl.get(id) else { return };
+        effects.note(|| Event::of_acl(&entry, Action::Deleted));
+        let global_tokens = match entry {
+            AclEntry::Token(token) if !token.is_local => vec![token],
+            _ => self.acl.global_tokens_of(id),
         };
         let acl = Arc::make_mut(&mut self.acl);
         acl.remove(id);
@@ -201,9 +204,16 @@ impl State {
         for (_, accessor) in expired.take(EXPIRED_TOKENS_MAX).collect::<Vec<_>>() {
             Arc::make_mut(&mut self.acl).remove(&AclId::Token(accessor));
             touch(&AclId::Token(accessor), effects);
+            effects.note(|| Event::of_deleted_token(accessor));
         }
         Ok(())
     }
+}
+
+/// Adds an entry that has its new stamp to the history.
+pub(super) fn note_written(entry: &AclEntry, effects: &mut Effects) {
+    let action = if entry.stamp().created == effects.index { Action::Created } else { Action::Changed };
+    effects.note(|| Event::of_acl(entry, action));
 }
 
 pub(super) fn touch(id: &AclId, effects: &mut Effects) {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::apply::Outcome;
 use crate::effects::{Aspect, Effects};
+use crate::history::{Event, LockLoss};
 use crate::tables::fold;
 use crate::{Check, CheckStatus, Stamp, State, Topic};
 
@@ -24,10 +25,12 @@ impl State {
             check.service_tags.clone_from(&service.tags);
         }
         if check.status == CheckStatus::Critical {
-            self.end_sessions_depending_on(&check.node, &check.id, effects);
+            self.end_sessions_depending_on(&check.node, &check.id, LockLoss::check_failed, effects);
         }
         check.stamp = Stamp { created: effects.index, modified: effects.index };
-        if let Some(old) = self.check(&check.node, &check.id) {
+        let old = self.check(&check.node, &check.id);
+        note_status(&check, old.map(|old| old.status), Some(check.status), effects);
+        if let Some(old) = old {
             if same(&check, old) {
                 return Ok(());
             }
@@ -43,6 +46,7 @@ impl State {
     pub(super) fn set_check_status(&mut self, old: &Check, status: CheckStatus, effects: &mut Effects) {
         if old.status != status {
             let check = Check { status, stamp: Stamp { modified: effects.index, ..old.stamp }, ..old.clone() };
+            note_status(&check, Some(old.status), Some(status), effects);
             self.touch_check(old, effects);
             self.touch_check(&check, effects);
             self.catalog.put_check(Arc::new(check));
@@ -53,8 +57,9 @@ impl State {
     pub(super) fn remove_check(&mut self, node: &str, id: &str, effects: &mut Effects) {
         let Some(check) = self.check(node, id).cloned() else { return };
         self.touch_check(&check, effects);
+        note_status(&check, Some(check.status), None, effects);
         self.catalog.remove_check(node, id);
-        self.end_sessions_depending_on(node, id, effects);
+        self.end_sessions_depending_on(node, id, LockLoss::check_removed, effects);
     }
 
     /// Records that a check appears, changes or goes. A check of the node itself affects every service on it.
@@ -73,6 +78,13 @@ impl State {
             // The service may have been renamed since the check was registered.
             self.touch_instance(service, Aspect::Checks, effects);
         }
+    }
+}
+
+/// Adds a new status to the history. A check that doesn't exist counts as passing.
+fn note_status(check: &Check, from: Option<CheckStatus>, to: Option<CheckStatus>, effects: &mut Effects) {
+    if from.unwrap_or(CheckStatus::Passing) != to.unwrap_or(CheckStatus::Passing) {
+        effects.note(|| Event::of_check(check, from, to));
     }
 }
 

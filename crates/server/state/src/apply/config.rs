@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::effects::Effects;
+use crate::history::{Action, Event};
 use crate::{ConfigChange, ConfigEdit, ConfigEntry, Refusal, Response, Stamp, State, Topic};
 
 impl State {
@@ -24,14 +25,21 @@ impl State {
             return;
         }
         let (kind, name) = edit.target();
+        let old = self.config.get(kind, name).cloned();
+        let action = match (edit, &old) {
+            (ConfigEdit::Put(_), None) => Action::Created,
+            (ConfigEdit::Put(_), Some(_)) => Action::Changed,
+            (ConfigEdit::Delete { .. }, _) => Action::Deleted,
+        };
         match edit {
             ConfigEdit::Put(entry) => {
-                let created = self.config.get(kind, name).map_or(effects.index, |old| old.stamp.created);
+                let created = old.as_ref().map_or(effects.index, |old| old.stamp.created);
                 let stamp = Stamp { created, modified: effects.index };
                 self.config.put(Arc::new(ConfigEntry { stamp, ..ConfigEntry::clone(entry) }));
             }
             ConfigEdit::Delete { .. } => self.config.remove(kind, name),
         }
+        effects.note(|| Event::of_config(kind, name, action, old));
         effects.touch(Topic::Config);
         effects.touch(Topic::config_kind(kind));
         effects.touch(Topic::config_entry(kind, name));

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use super::Outcome;
-use super::acl::touch;
+use super::acl::{note_written, touch};
 use crate::effects::Effects;
+use crate::history::{Action, Event};
 use crate::tables::Acl;
 use crate::{
     AclEntry, AclId, AclOperation, Change, CopyEnd, Feed, Index, KeyOperation, KeyValue, KeyVerb, Refusal, Replica,
@@ -74,10 +75,11 @@ impl State {
             Change::Acl(entry) => entry.id(),
             Change::AclGone(id) => id.clone(),
         };
-        if self.acl.get(&id).is_some_and(|old| old.is_global()) {
+        if let Some(old) = self.acl.get(&id).filter(|old| old.is_global()) {
             Arc::make_mut(&mut self.acl).remove(&id);
             touch(&id, effects);
             if let Change::AclGone(_) = change {
+                effects.note(|| Event::of_acl(&old, Action::Deleted));
                 Arc::make_mut(&mut self.acl).release(&id);
                 Arc::make_mut(&mut self.federated).mark_revocations_incomplete(effects.index);
             }
@@ -118,12 +120,13 @@ impl State {
             grants.roles.retain(|link| self.acl.roles.get(&link.id).is_some());
         }
         *entry.stamp_mut() = Stamp { created, modified: effects.index };
+        note_written(&entry, effects);
         Arc::make_mut(&mut self.acl).put(entry);
         touch(&id, effects);
     }
 
     /// Refuses a client's write to a copy.
-    pub(super) fn check_writable(&self, KeyOperation { key, verb }: &KeyOperation) -> Outcome {
+    pub(crate) fn check_writable(&self, KeyOperation { key, verb }: &KeyOperation) -> Outcome {
         if self.federated.replicas.len() == 0 || !verb.writes() {
             return Ok(());
         }

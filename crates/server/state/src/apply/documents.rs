@@ -7,7 +7,7 @@ use crate::{DocumentChange, Refusal, Response, State, TxnError};
 impl State {
     /// Carries out the whole change, or nothing of it.
     pub(super) fn change_documents(&mut self, change: DocumentChange, effects: &mut Effects) -> Response {
-        let DocumentChange { since, documents, steps } = change;
+        let DocumentChange { since, documents, steps, events } = change;
         if since != self.documents_changed() {
             return Response::Flag(false);
         }
@@ -23,6 +23,7 @@ impl State {
                 effects.unwatched();
             }
         }
+        events.into_iter().for_each(|event| effects.note(|| event));
         Response::Flag(true)
     }
 }

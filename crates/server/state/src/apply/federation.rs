@@ -6,6 +6,7 @@ use uuid::Uuid;
 
 use super::acl::touch;
 use crate::effects::Effects;
+use crate::history::Event;
 use crate::{
     ANONYMOUS_TOKEN, AclId, Cursor, Federation, FederationMember, FederationOperation, Feed, Replica, Revocation,
     State, Topic,
@@ -101,7 +102,9 @@ impl State {
         if self.federation().is_none() || self.is_revoked(&revocation) || revocation.accessor == ANONYMOUS_TOKEN {
             return;
         }
-        self.remove_revoked(revocation);
+        if self.remove_revoked(revocation) {
+            effects.note(|| Event::of_deleted_token(revocation.accessor));
+        }
         Arc::make_mut(&mut self.federated).revoke(revocation, effects.index);
         touch(&AclId::Token(revocation.accessor), effects);
     }
@@ -115,13 +118,14 @@ impl State {
         }
     }
 
-    fn remove_revoked(&mut self, revocation: Revocation) {
-        if self
-            .token(revocation.accessor)
-            .is_some_and(|token| !token.is_local && token.created_ns <= revocation.created_ns)
-        {
+    /// Returns whether the token was here.
+    fn remove_revoked(&mut self, revocation: Revocation) -> bool {
+        let token = self.token(revocation.accessor);
+        let is_here = token.is_some_and(|token| !token.is_local && token.created_ns <= revocation.created_ns);
+        if is_here {
             Arc::make_mut(&mut self.acl).remove(&AclId::Token(revocation.accessor));
         }
+        is_here
     }
 
     /// After a restore, each copy starts over. Only a restore in the primary may bring deleted tokens back.
@@ -129,7 +133,7 @@ impl State {
         let before = self.federated.clone();
         let Some(member) = &before.member else { return };
         if self.has_read_only_acls() {
-            before.revoked_from(0).for_each(|(_, revocation)| self.remove_revoked(revocation));
+            before.revoked_from(0).for_each(|(_, revocation)| _ = self.remove_revoked(revocation));
         } else {
             Arc::make_mut(&mut self.federated).note_restores(
                 member.restores.saturating_add(1),

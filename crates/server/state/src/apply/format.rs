@@ -3,7 +3,8 @@
 
 use crate::apply::Outcome;
 use crate::effects::Effects;
-use crate::{FORMAT_NEWEST, FORMAT_OF_MESH, FORMAT_OF_VIRTUAL_IPS, Format, State, Topic};
+use crate::history::{History, Horizon};
+use crate::{FORMAT_NEWEST, FORMAT_OF_HISTORY, FORMAT_OF_MESH, FORMAT_OF_VIRTUAL_IPS, Format, State, Topic};
 
 impl State {
     /// Raises the active format; an older one changes nothing. A server that doesn't know the format never gets here,
@@ -22,6 +23,10 @@ impl State {
         self.header.format = before.max(format);
         if before < FORMAT_OF_VIRTUAL_IPS {
             self.assign_all_virtual_ips(effects);
+        }
+        if before < FORMAT_OF_HISTORY && format >= FORMAT_OF_HISTORY {
+            let horizon = Horizon { index: self.header.index, time_ms: effects.wall_ms };
+            self.history = Some(History::starting_at(horizon).into());
         }
         Ok(())
     }

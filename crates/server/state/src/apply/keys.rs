@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::effects::Effects;
+use crate::history::{Event, LockLoss};
 use crate::{
     Index, Key, KeyEntry, KeyOperation, KeyValue, KeyVerb, Refusal, Response, SessionId, SessionReference, Stamp, State,
 };
@@ -106,10 +107,12 @@ impl State {
 
     /// Deletes a key.
     pub(super) fn delete(&mut self, key: &Key, effects: &mut Effects) {
-        if self.keys.get(key).is_some() {
-            self.keys.delete(key, effects.index);
-            effects.key(key.clone());
+        let Some(old) = self.keys.get(key).cloned() else { return };
+        if let Some(session) = old.session.and_then(|id| self.sessions.get(id)) {
+            effects.note(|| Event::of_lock(key, session, LockLoss::KeyDeleted));
         }
+        self.keys.delete(key, effects.index);
+        effects.key(key.clone(), Some(old));
     }
 
     /// Deletes a key if it was last changed at `index`. A key that doesn't exist counts as deleted.
@@ -132,12 +135,12 @@ impl State {
 
     /// Takes a key's lock away from the session that holds it.
     pub(super) fn release(&mut self, key: &Key, effects: &mut Effects) {
-        if let Some(old) = self.keys.get(key) {
-            let mut entry = KeyEntry::clone(old);
+        if let Some(old) = self.keys.get(key).cloned() {
+            let mut entry = KeyEntry::clone(&old);
             entry.session = None;
             entry.stamp.modified = effects.index;
             self.keys.put(key.clone(), Arc::new(entry));
-            effects.key(key.clone());
+            effects.key(key.clone(), Some(old));
         }
     }
 
@@ -167,16 +170,16 @@ impl State {
     ) -> Arc<KeyEntry> {
         let KeyValue { value, flags } = value;
         let mut stamp = Stamp { created: effects.index, modified: effects.index };
-        if let Some(old) = old {
+        if let Some(old) = &old {
             let unchanged = old.flags == flags && old.session == session && old.lock_index == lock_index;
             if unchanged && old.value == value {
-                return old;
+                return old.clone();
             }
             stamp.created = old.stamp.created;
         }
         let entry = Arc::new(KeyEntry { value, flags, session, lock_index, stamp });
         self.keys.put(key.clone(), entry.clone());
-        effects.key(key);
+        effects.key(key, old);
         entry
     }
 }

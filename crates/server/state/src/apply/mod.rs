@@ -10,6 +10,7 @@ mod copies;
 mod documents;
 mod federation;
 mod format;
+mod history;
 mod keys;
 mod migration;
 mod nodes;
@@ -22,6 +23,7 @@ mod services;
 mod sessions;
 mod txn;
 mod txn_catalog;
+mod undo;
 mod virtual_ips;
 
 use crate::effects::Effects;
@@ -49,6 +51,8 @@ impl State {
         self.advance_clock(command.now_ms);
         let index = log_index.saturating_add(self.header.offset);
         let mut effects = Effects::new(index);
+        effects.author = command.author;
+        effects.wall_ms = command.now_ms.saturating_add_signed(command.wall_offset_ms);
         let response = self.carry_out(command.operation, &mut effects);
         self.settle(effects, changes);
         response
@@ -65,7 +69,7 @@ impl State {
             }
             Operation::SessionCreate(session) => self.create_session(session, effects),
             Operation::SessionDestroy(id) => {
-                self.end_session(id, effects);
+                self.destroy_session(id, effects);
                 Response::Done
             }
             Operation::Register(registration) => done(self.register(*registration, effects)),
@@ -90,6 +94,7 @@ impl State {
                 Response::Done
             }
             Operation::SetManualIps(service, addresses) => self.set_manual_ips(&service, addresses, effects),
+            Operation::History(operation) => done(self.apply_history(*operation, effects)),
             Operation::SetCa(ca) => self.set_ca(*ca),
             Operation::Acl(operation) => self.apply_acl(operation, effects),
             Operation::Documents(change) => self.change_documents(*change, effects),

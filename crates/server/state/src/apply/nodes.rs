@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::apply::{FORMAT_OF_BOUNDS, Outcome};
 use crate::effects::{Aspect, Effects};
+use crate::history::{Action, Event, LockLoss};
 use crate::quote;
 use crate::tables::fold;
 use crate::{CheckStatus, MEMBERSHIP_CHECK, Node, Service, Stamp, State, Topic};
@@ -50,7 +51,10 @@ impl State {
         touch_node(&node.name, effects);
         match self.node(&node.name) {
             Some(old) => effects.touch_services_on(old, Aspect::Registration),
-            None => touch_all_asked_about(&node.name, effects),
+            None => {
+                touch_all_asked_about(&node.name, effects);
+                effects.note(|| Event::Node(node.name.clone(), Action::Created));
+            }
         }
         self.catalog.put_node(Arc::new(node));
         Ok(())
@@ -80,6 +84,8 @@ impl State {
         let Some(node) = self.node(name).cloned() else { return };
         touch_node(&node.name, effects);
         touch_all_asked_about(&node.name, effects);
+        effects.note(|| Event::Node(node.name.clone(), Action::Deleted));
+        let earlier_events = effects.events.len();
         // The journal needs this version of the node, even if the same command goes on to write others.
         effects.touch_services_on(&node, Aspect::Registration);
         let services: Vec<Arc<Service>> = self.services_on(name).cloned().collect();
@@ -93,6 +99,12 @@ impl State {
         self.remove_coordinates(name, effects);
         self.catalog.remove_node(name);
         self.end_sessions_on(name, effects);
+        // Most sessions have ended with one of the node's checks, but that is not why.
+        for event in &mut effects.events[earlier_events..] {
+            if let Event::LockLost { cause, .. } = event {
+                *cause = LockLoss::NodeRemoved;
+            }
+        }
     }
 }
 

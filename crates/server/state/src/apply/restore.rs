@@ -10,6 +10,7 @@ use uuid::Uuid;
 use crate::apply::sessions::LOCK_DELAY_MS_MAX;
 use crate::apply::{FORMAT_OF_BOUNDS, Outcome};
 use crate::effects::Effects;
+use crate::history::Event;
 use crate::records::StateBuilder;
 use crate::{Header, Index, Key, Record, RestoreStep, State};
 
@@ -58,9 +59,11 @@ impl State {
             match record {
                 // After the restore every answer has at least the restore's index, which is larger than all of these.
                 // And a restore that was in progress when the archive was made is not part of the state.
+                // Neither is the history, which belongs to the cluster.
                 Record::Tombstone(..)
                 | Record::Mark(..)
                 | Record::DocumentsChanged(_)
+                | Record::History(_)
                 | Record::Staging(..)
                 | Record::Staged(_) => {}
                 record => builder.push(record),
@@ -85,6 +88,7 @@ impl State {
         if saved.index >= INDEX_MAX {
             return Err(format!("restore {id} has index {}, and the limit is {INDEX_MAX}", saved.index));
         }
+        let may_be_foreign = self.may_be_foreign(saved.index);
         let index = effects.index.max(saved.index + 1);
         let clock_ms = self.header.clock_ms;
         restored.header = Header {
@@ -113,6 +117,7 @@ impl State {
             (ca.modify_index, ca.roots_index) = (index, index);
         }
         restored.migration = self.migration.take();
+        restored.history = self.history.take();
         restored.federate_restored();
         // Clients may still have the addresses that were given out since the archive was made.
         restored.virtual_ips.last = restored.virtual_ips.last.max(self.virtual_ips.last);
@@ -120,6 +125,12 @@ impl State {
         restored.assign_all_virtual_ips(&mut Effects::new(index));
         *self = restored;
         effects.everything();
+        effects.index = index;
+        effects.note(|| Event::Restored);
+        // Where the data comes from, deleted secrets may have been gone for good, or excluded from the history.
+        if may_be_foreign {
+            self.keep_values(false, effects);
+        }
         Ok(())
     }
 }

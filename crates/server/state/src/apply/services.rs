@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::apply::{FORMAT_OF_BOUNDS, Outcome};
 use crate::effects::{Aspect, Effects};
+use crate::history::{Action, Event};
 use crate::tables::fold;
 use crate::{Service, Stamp, State, Topic, Weights};
 
@@ -56,6 +57,9 @@ impl State {
             }
             service.stamp.created = old.stamp.created;
             self.touch_service(old, effects);
+            effects.note(|| Event::of_instance(&service, Action::Changed));
+        } else {
+            effects.note(|| Event::of_instance(&service, Action::Created));
         }
         let service = Arc::new(service);
         if self.catalog.put_service(service.clone()) {
@@ -67,6 +71,7 @@ impl State {
     /// Removes a service if it exists, with its checks.
     pub(super) fn remove_service(&mut self, node: &str, id: &str, effects: &mut Effects) {
         let Some(service) = self.service_on(node, id).cloned() else { return };
+        effects.note(|| Event::of_instance(&service, Action::Deleted));
         let checks: Vec<_> = self.checks_of_instance(node, id).cloned().collect();
         for check in checks {
             self.remove_check(node, &check.id, effects);

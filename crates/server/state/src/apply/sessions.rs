@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use crate::effects::Effects;
+use crate::history::{Author, Event, LockLoss};
 use crate::{
     Check, CheckStatus, FORMAT_OF_SESSION_CHECKS, Key, Refusal, Response, Session, SessionBehavior, SessionId, Stamp,
     State, Topic,
@@ -64,36 +65,39 @@ impl State {
     }
 
     /// Ends a session if it exists.
-    pub(super) fn end_session(&mut self, id: SessionId, effects: &mut Effects) {
-        self.end_sessions([id].into(), effects);
+    pub(super) fn destroy_session(&mut self, id: SessionId, effects: &mut Effects) {
+        let cause = if effects.author == Author::Cluster { LockLoss::Expired } else { LockLoss::Destroyed };
+        self.end_sessions([(id, cause)].into(), effects);
     }
 
     /// Ends sessions of one node. The checks that follow them turn critical, which may end more sessions. Clients decide
     /// how long that chain is, so this doesn't recurse.
-    fn end_sessions(&mut self, mut ids: VecDeque<SessionId>, effects: &mut Effects) {
+    fn end_sessions(&mut self, mut ids: VecDeque<(SessionId, LockLoss)>, effects: &mut Effects) {
         let mut names = BTreeSet::new();
-        while let Some(id) = ids.pop_front() {
+        while let Some((id, cause)) = ids.pop_front() {
             let Some(session) = self.sessions.remove(id) else { continue };
-            self.clean_up_after(&session, effects);
+            self.clean_up_after(&session, &cause, effects);
             if self.checks_following(&session).next().is_none() || !names.insert(session.name.clone()) {
                 continue;
             }
             for check in self.checks_following(&session).cloned().collect::<Vec<_>>() {
                 self.set_check_status(&check, CheckStatus::Critical, effects);
-                ids.extend(self.sessions.depending_on(&check.node, &check.id).map(|session| session.id));
+                let dependent = self.sessions.depending_on(&check.node, &check.id);
+                ids.extend(dependent.map(|session| (session.id, LockLoss::check_failed(&check.id))));
             }
         }
     }
 
     /// The keys of an ended session are released or deleted, and can't be locked until its lock delay is over. Its
     /// prepared queries are deleted.
-    fn clean_up_after(&mut self, session: &Session, effects: &mut Effects) {
+    fn clean_up_after(&mut self, session: &Session, cause: &LockLoss, effects: &mut Effects) {
         let id = session.id;
         touch(session, effects);
         self.delete_queries_of(id, effects);
         let delay_ms = session.lock_delay_ns.max(0).unsigned_abs().div_ceil(NS_PER_MS).min(LOCK_DELAY_MS_MAX);
         let keys: Vec<Key> = self.keys.held_by(id).cloned().collect();
         for key in keys {
+            effects.note(|| Event::of_lock(&key, session, cause.clone()));
             match session.behavior {
                 SessionBehavior::Release => self.release(&key, effects),
                 SessionBehavior::Delete => self.delete(&key, effects),
@@ -105,14 +109,20 @@ impl State {
     }
 
     /// Ends the sessions that depend on a check.
-    pub(super) fn end_sessions_depending_on(&mut self, node: &str, check: &str, effects: &mut Effects) {
-        let ids = self.sessions.depending_on(node, check).map(|session| session.id).collect();
+    pub(super) fn end_sessions_depending_on(
+        &mut self,
+        node: &str,
+        check: &str,
+        cause: fn(&str) -> LockLoss,
+        effects: &mut Effects,
+    ) {
+        let ids = self.sessions.depending_on(node, check).map(|session| (session.id, cause(check))).collect();
         self.end_sessions(ids, effects);
     }
 
     /// Ends all sessions of a node.
     pub(super) fn end_sessions_on(&mut self, node: &str, effects: &mut Effects) {
-        let ids = self.sessions.on(node).map(|session| session.id).collect();
+        let ids = self.sessions.on(node).map(|session| (session.id, LockLoss::NodeRemoved)).collect();
         self.end_sessions(ids, effects);
     }
 }

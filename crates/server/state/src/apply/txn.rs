@@ -269,7 +269,7 @@ mod tests {
 
     fn apply(state: &mut State, operation: Operation) -> Response {
         let index = state.index() + 2;
-        state.apply(index, Command { now_ms: 1, operation }, &mut Changes::default())
+        state.apply(index, Command::new(1, operation), &mut Changes::default())
     }
 
     fn on_key(key: &str, verb: KeyVerb) -> TxnOperation {

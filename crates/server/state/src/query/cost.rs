@@ -1,5 +1,6 @@
 //! Estimates whether commands take long, so that those that do can be applied on a thread where nobody has to wait.
 
+use crate::history::{self, History};
 use crate::tables::fold;
 use crate::{
     AclOperation, Change, Check, ConfigEdit, Deregistration, EXPIRED_TOKENS_MAX, FederationOperation, INGRESS_GATEWAY,
@@ -27,7 +28,8 @@ impl State {
     /// builds on another.
     pub fn is_long<'a>(&self, operations: impl IntoIterator<Item = &'a Operation>) -> bool {
         let mut left = SHORT_ENTRIES_MAX;
-        operations.into_iter().any(|operation| self.operation_exceeds(operation, &mut left))
+        self.history().is_some_and(History::is_slow_soon)
+            || operations.into_iter().any(|operation| self.operation_exceeds(operation, &mut left))
     }
 
     fn operation_exceeds(&self, operation: &Operation, left: &mut usize) -> bool {
@@ -51,6 +53,10 @@ impl State {
             },
             Operation::Config(change) => {
                 change.edits.iter().any(|edit| is_tagging(edit) || takes(CATALOG_ENTRIES, left))
+            }
+            Operation::History(operation) => {
+                !matches!(**operation, history::Operation::Note(_) | history::Operation::KeepValuesIfNew)
+                    || takes(1, left)
             }
             Operation::SetManualIps(_, addresses) => takes(CATALOG_ENTRIES * addresses.len(), left),
             Operation::SetServiceCa(_) if self.service_ca.is_some() => takes(1, left),

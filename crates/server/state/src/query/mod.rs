@@ -9,6 +9,7 @@ mod cost;
 mod federation;
 mod gateways;
 mod keys;
+mod past;
 mod prepared;
 mod sessions;
 mod topics;

@@ -81,7 +81,7 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     }
 
     /// All entries, in order.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> + Clone + use<'_, K, V> {
+    pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = (&K, &V)> + Clone + use<'_, K, V> {
         self.0.iter()
     }
 

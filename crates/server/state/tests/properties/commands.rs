@@ -72,7 +72,7 @@ pub(crate) fn prologue() -> Vec<Command> {
         operations.push(Operation::SessionCreate(session));
         operations.push(Operation::Key(KeyOperation { key: key.into(), verb }));
     }
-    operations.into_iter().map(|operation| Command { now_ms: 0, operation }).collect()
+    operations.into_iter().map(|operation| Command::new(0, operation)).collect()
 }
 
 /// Commands on keys, and on sessions without checks.
@@ -174,7 +174,7 @@ pub(crate) fn on_lists() -> BoxedStrategy<Operation> {
 
 /// The clock advances, stands still or, with a new leader, goes back.
 fn at_times(operation: impl Strategy<Value = Operation>) -> impl Strategy<Value = Command> {
-    (0..40_000u64, operation).prop_map(|(now_ms, operation)| Command { now_ms, operation })
+    (0..40_000u64, operation).prop_map(|(now_ms, operation)| Command::new(now_ms, operation))
 }
 
 fn lively_operation() -> impl Strategy<Value = Operation> {

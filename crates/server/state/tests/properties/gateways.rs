@@ -66,7 +66,7 @@ fn a_restore_gives_no_virtual_ip_to_a_different_service() {
     let restores = ["pay", "mail"].into_iter().flat_map(restore).map(Operation::Restore);
     let mut state = State::new();
     for (index, operation) in (1..).zip(start.into_iter().chain(restores)) {
-        state.apply(index, Command { now_ms: 1, operation }, &mut Changes::default());
+        state.apply(index, Command::new(1, operation), &mut Changes::default());
     }
     assert_eq!(state.virtual_ip("mail").unwrap().address.to_string(), "240.0.0.2");
 }

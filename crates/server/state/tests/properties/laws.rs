@@ -225,7 +225,7 @@ fn reading_transactions_need_no_log(state: &State, operation: &Operation) -> Law
     let Operation::Txn(operations) = operation else { return Ok(()) };
     let reads: Vec<TxnOperation> = operations.iter().filter(|operation| only_reads(operation)).cloned().collect();
     let direct = state.read_txn(&reads);
-    let command = Command { now_ms: 0, operation: Operation::Txn(reads) };
+    let command = Command::new(0, Operation::Txn(reads));
     let logged = state.clone().apply(u64::MAX / 4, command, &mut Changes::default());
     prop_assert_eq!(Response::Txn(direct), logged);
     Ok(())
@@ -271,7 +271,7 @@ fn a_restored_state_answers_like_the_saved_one() {
         steps.push(RestoreStep::Commit { id, steps: steps.len() as u64 - 1 });
         let mut state = State::new();
         for (position, step) in steps.into_iter().enumerate() {
-            let command = Command { now_ms: 0, operation: Operation::Restore(step) };
+            let command = Command::new(0, Operation::Restore(step));
             let response = state.apply(position as u64 + 1, command, &mut Changes::default());
             prop_assert_eq!(response, Response::Done);
         }

@@ -7,6 +7,7 @@ mod acl;
 mod commands;
 mod feed;
 mod gateways;
+mod history;
 mod laws;
 mod model;
 mod queries;

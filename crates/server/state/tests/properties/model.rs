@@ -31,7 +31,7 @@ pub(crate) fn check(commands: Vec<Command>) -> Result<(), TestCaseError> {
     let mut model = Model::default();
     let node = Node { name: "n1".into(), address: "10.0.0.1".into(), ..Node::default() };
     let registration = Box::new(Registration { node, ..Registration::default() });
-    let register = Command { now_ms: 0, operation: Operation::Register(registration) };
+    let register = Command::new(0, Operation::Register(registration));
     state.apply(1, register, &mut Changes::default());
     for (position, command) in commands.into_iter().enumerate() {
         let index = position as u64 + 2;

@@ -76,7 +76,7 @@ impl Machine {
         let before = self.state.index();
         self.log_index += 1;
         let mut changes = Changes::default();
-        let response = self.state.apply(self.log_index, Command { now_ms: self.now_ms, operation }, &mut changes);
+        let response = self.state.apply(self.log_index, Command::new(self.now_ms, operation), &mut changes);
         let mut output = print::response(&response);
         if self.state.index() != before {
             output += &format!("index {}\n", self.state.index());

@@ -143,6 +143,7 @@ pub(crate) fn record(record: &Record) -> String {
         Record::Config(entry) => format!("{entry:?}\n"),
         Record::VirtualIp(entry) => format!("{entry:?}\n"),
         Record::LastVirtualIp(offset) => format!("last virtual IP {offset}\n"),
+        Record::History(record) => format!("{record:?}\n"),
         Record::Migration(migration) => format!("{migration:?}\n"),
         Record::ServiceCa(ca) => format!("{ca:?}\n"),
         Record::Ca(ca) => format!("authority revision {}\n", ca.revision),

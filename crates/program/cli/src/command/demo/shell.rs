@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::facts::Fact;
 use super::layout::{ALL, EAST, Role, Set, UI_AGENT, WEST, agent_of, has_quorum, named, servers};
+use super::mishap;
 use super::ports::{Port, Ports};
 use super::probes::Probes;
 use super::processes::Processes;
@@ -24,6 +25,8 @@ Keep the UI open, and type here:
   kill payments   clients in east are sent to west
   kill west       a whole datacenter goes down
   revive          start everything again (or: revive NAME)
+  delete config   all keys under config/ are gone; the timeline shows it
+  undo            they are back
   status, help, quit";
 
 pub(super) struct Shell<'a, 'ports> {
@@ -50,6 +53,8 @@ impl Shell<'_, '_> {
                 ["quit" | "exit" | "q"] => return Ok(()),
                 ["help" | "?"] => self.help()?,
                 ["status"] => self.status().await?,
+                ["delete", "config"] => print_block(mishap::delete_config(self.probes.client(EAST)).await)?,
+                ["undo"] => print_block(mishap::undo(self.probes.client(EAST)).await)?,
                 ["kill", "leader"] => self.kill_leader().await?,
                 ["revive"] | ["revive", "all"] => self.revive(&Set::from(ALL)).await?,
                 ["revive", "leader"] => self.revive(&servers(EAST)).await?,
@@ -61,7 +66,7 @@ impl Shell<'_, '_> {
                 }
                 ["kill", name] => self.kill(&named(name)).await?,
                 ["revive", name] => self.revive(&named(name)).await?,
-                _ => print("The commands are: kill NAME, revive [NAME], status, help, quit.")?,
+                _ => print("The commands are: kill NAME, revive [NAME], delete config, undo, status, help, quit.")?,
             }
         }
     }

@@ -206,7 +206,11 @@ impl ServiceIssuer {
         }
         let signer = |ca: &ServiceCa| active_root(&ca.roots).map(|root| (root.id.clone(), root.signing_key_id.clone()));
         let new_signer = signer(&new).filter(|_| signer(&new) != signer(old));
-        match accepted(self.role.commit(&Operation::SetServiceCa(Box::new(new)), term, wait).await?)? {
+        match accepted(
+            self.role
+                .commit(quorate_state::Author::Cluster, &Operation::SetServiceCa(Box::new(new)), term, wait)
+                .await?,
+        )? {
             Response::Flag(true) => {}
             _ => return Err(Refusal::Other("the CA was changed at the same time; try again".to_owned())),
         }

@@ -31,7 +31,10 @@ pub(super) async fn run(leader: Leader) {
             return;
         }
         match leader.server.activate_format((active + 1, newest), Some(leader.term), wait).await {
-            Ok(format) => info!(format, "all servers can read this format; it is used from now on"),
+            Ok(format) => {
+                info!(format, "all servers can read this format; it is used from now on");
+                super::history::begin(&leader).await;
+            }
             Err(NotActivated::TooOld { .. } | NotActivated::Silent { .. } | NotActivated::Joined) => {}
             Err(error) => warn!(%error, "activating a newer format failed and will be retried"),
         }

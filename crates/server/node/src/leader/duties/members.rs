@@ -353,7 +353,7 @@ mod tests {
     }
 
     fn apply(state: &mut State, operation: Operation) {
-        let response = state.apply(state.index() + 1, Command { now_ms: 1, operation }, &mut Changes::default());
+        let response = state.apply(state.index() + 1, Command::new(1, operation), &mut Changes::default());
         assert!(!matches!(response, Response::Refused(_)), "{response:?}");
     }
 

@@ -7,6 +7,8 @@
 
 mod acl;
 mod formats;
+mod history;
+mod load;
 mod members;
 mod registration;
 mod restores;
@@ -124,6 +126,8 @@ fn own_duties() -> Vec<Arc<dyn Duty>> {
         OwnDuty { start: |leader| Box::pin(restores::run(leader)), runs_on_standby: true },
         OwnDuty { start: |leader| Box::pin(acl::run(leader)), runs_on_standby: true },
         OwnDuty { start: |leader| Box::pin(formats::run(leader)), runs_on_standby: true },
+        OwnDuty { start: |leader| Box::pin(history::run(leader)), runs_on_standby: true },
+        OwnDuty { start: |leader| Box::pin(load::run(leader)), runs_on_standby: true },
     ];
     duties.into_iter().map(|duty| Arc::new(duty) as Arc<dyn Duty>).collect()
 }

@@ -239,7 +239,7 @@ mod tests {
     /// A state that knows no history before this hour.
     fn state_at(hour: u64) -> State {
         let mut state = State::new();
-        let command = Command { now_ms: hour * 3_600_000, operation: Operation::Reap(0) };
+        let command = Command::new(hour * 3_600_000, Operation::Reap(0));
         state.apply(10 * hour, command, &mut Changes::default());
         state
     }

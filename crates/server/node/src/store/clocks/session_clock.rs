@@ -156,7 +156,7 @@ mod tests {
         let mut changes = Changes::default();
         for operation in operations {
             let index = state.index() + 1;
-            state.apply(index, Command { now_ms: 0, operation }, &mut changes);
+            state.apply(index, Command::new(0, operation), &mut changes);
         }
         published.store(state.into());
         changes

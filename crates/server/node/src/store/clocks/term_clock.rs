@@ -50,6 +50,11 @@ impl LeaderClock {
         }
         clock.now_ms(clocks)
     }
+
+    /// Whether this term has stamped the cluster's first command.
+    pub(crate) fn began_empty(&self, term: u64) -> bool {
+        self.0.lock().or_abort().as_ref().is_some_and(|clock| clock.term == term && clock.found_ms == Some(0))
+    }
 }
 
 /// The clock of one term.
@@ -58,8 +63,8 @@ struct TermClock {
     /// What this clock showed at `started`.
     started_ms: u64,
     started: Instant,
-    /// Whether `started_ms` takes the state's clock into account.
-    knows_state: bool,
+    /// The state's clock before this term's first command, once `started_ms` takes it into account.
+    found_ms: Option<u64>,
     /// The wall clock when it was last read, and when that was.
     wall_ms: u64,
     looked: Instant,
@@ -70,13 +75,14 @@ impl TermClock {
         let Clocks { monotonic, wall_ms, .. } = clocks;
         #[cfg(feature = "sabotage")]
         super::history::note_leadership(monotonic);
-        Self { term, started_ms: wall_ms, started: monotonic, knows_state: false, wall_ms, looked: monotonic }
+        Self { term, started_ms: wall_ms, started: monotonic, found_ms: None, wall_ms, looked: monotonic }
     }
 
     fn now_ms(&mut self, clocks: Clocks) -> Option<u64> {
         let state_ms = clocks.state_ms?;
-        if !self.knows_state {
-            (self.started_ms, self.knows_state) = (self.started_ms.max(state_ms), true);
+        if self.found_ms.is_none() {
+            self.started_ms = self.started_ms.max(state_ms);
+            self.found_ms = Some(state_ms);
         }
         Some(after(self.started_ms, clocks.monotonic.saturating_duration_since(self.started)))
     }

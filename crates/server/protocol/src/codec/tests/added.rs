@@ -163,6 +163,7 @@ fn document_change() -> DocumentChange {
         since: 300,
         documents: vec![("written".into(), Some(b"\x00\xff"[..].into())), ("deleted".into(), None)],
         steps: vec![TxnOperation::Key(KeyOperation { key: "published".into(), verb: KeyVerb::Delete })],
+        events: Vec::new(),
     }
 }
 
@@ -181,6 +182,7 @@ pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
             ("query-delete", Operation::QueryDelete(query().id)),
         ],
         5 => [acl_operations(), vec![("set-authority", Operation::SetCa(ca().into()))]].concat(),
+        16 => super::history::operations(),
         15 => super::gateways::operations(),
         11 => super::migration::operations(),
         12 => vec![super::migration::finish(), ("advance-index", Operation::AdvanceIndex)],
@@ -205,6 +207,7 @@ pub(crate) fn records(since: Format) -> Vec<(&'static str, Record)> {
         ],
         4 => vec![("query", Record::Query(query().into())), ("mark-queries", Record::Mark(Topic::Queries, 4))],
         5 => [acl_records(), vec![("authority", Record::Ca(ca().into()))]].concat(),
+        16 => super::history::records(),
         15 => super::gateways::records(),
         11 => super::migration::records(),
         12 => vec![super::migration::finished()],

@@ -56,7 +56,7 @@ fn an_older_format_refuses_what_it_cannot_express() {
 }
 
 fn activation(format: Format) -> Command {
-    Command { now_ms: 1, operation: Operation::ActivateFormat(format) }
+    Command::new(1, Operation::ActivateFormat(format))
 }
 
 #[test]

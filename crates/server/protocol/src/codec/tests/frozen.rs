@@ -47,7 +47,7 @@ fn commands_and_records_of_later_formats_are_read_and_written_as_before() {
         let mut text = String::new();
         let added = (2..=format).flat_map(added::operations);
         // The first command that format 2 added was frozen with this time.
-        let added = added.map(|(name, operation)| (name.to_owned(), Command { now_ms: 1, operation }));
+        let added = added.map(|(name, operation)| (name.to_owned(), Command::new(1, operation)));
         for (name, command) in commands().into_iter().chain(added) {
             let bytes = encode_command(&command, format).expect("the format can express it");
             assert_eq!(decode_command(&bytes).as_ref(), Ok(&command), "{name}");
@@ -72,7 +72,7 @@ fn what_a_format_adds_is_unknown_to_the_one_before() {
         for (name, operation) in added::operations(format) {
             // An activation is written in the format that it activates.
             if !matches!(operation, Operation::ActivateFormat(_)) {
-                assert_eq!(encode_operation(1, &operation, format - 1).map(|_| ()), needed, "{name}");
+                assert_eq!(encode_command(&Command::new(1, operation), format - 1).map(|_| ()), needed, "{name}");
             }
         }
         for (name, record) in added::records(format) {

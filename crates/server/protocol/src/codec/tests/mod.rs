@@ -5,6 +5,7 @@ pub(crate) mod federation;
 mod formats;
 mod frozen;
 pub(crate) mod gateways;
+pub(crate) mod history;
 pub(crate) mod mesh;
 mod migration;
 pub(crate) mod token_names;
@@ -84,10 +85,10 @@ fn damaged_bytes_never_panic() {
 
 #[test]
 fn a_newer_format_is_named_and_staged_records_do_not_nest() {
-    let newer = Malformed::Newer { found: 16 };
-    assert_eq!(decode_command(&[16, 0]), Err(newer));
-    assert_eq!(decode_record(&[1], 16), Err(newer));
-    let sentence = "format 16, and this Quorate reads formats up to 15; start the version of Quorate that wrote it, or \
+    let newer = Malformed::Newer { found: 17 };
+    assert_eq!(decode_command(&[17, 0]), Err(newer));
+    assert_eq!(decode_record(&[1], 17), Err(newer));
+    let sentence = "format 17, and this Quorate reads formats up to 16; start the version of Quorate that wrote it, or \
                     a later one";
     assert_eq!(newer.to_string(), sentence);
     assert_eq!(decode_record(&[11; 100_000], FORMAT_NEWEST), Err(Malformed::Tag(11)));
@@ -97,6 +98,8 @@ fn a_newer_format_is_named_and_staged_records_do_not_nest() {
 #[test]
 fn the_layout_never_changes() {
     let command = Command {
+        author: quorate_state::Author::Unknown,
+        wall_offset_ms: 0,
         now_ms: 300,
         operation: Operation::Key(KeyOperation {
             key: "k".into(),

@@ -234,6 +234,6 @@ pub(crate) fn operations() -> Vec<(String, Operation)> {
 
 /// Every command of format 1, by name.
 pub(crate) fn commands() -> Vec<(String, Command)> {
-    let command = |operation| Command { now_ms: 1_700_000_000_000, operation };
+    let command = |operation| Command::new(1_700_000_000_000, operation);
     operations().into_iter().map(|(name, operation)| (name, command(operation))).collect()
 }

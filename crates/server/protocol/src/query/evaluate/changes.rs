@@ -249,7 +249,7 @@ mod tests {
             let mut state = State::new();
             let mut apply = |key: &str, verb| {
                 let operation = Operation::Key(KeyOperation { key: key.into(), verb });
-                state.apply(state.index() + 2, Command { now_ms: 1, operation }, &mut Changes::default());
+                state.apply(state.index() + 2, Command::new(1, operation), &mut Changes::default());
             };
             for number in 0..keys {
                 let key = format!("q/{number}/{}", "x".repeat(KEY_BYTES));

@@ -76,7 +76,7 @@ impl Dice {
 }
 
 fn apply(state: &mut State, operation: Operation) -> Response {
-    state.apply(state.index() + 2, Command { now_ms: 0, operation }, &mut Changes::default())
+    state.apply(state.index() + 2, Command::new(0, operation), &mut Changes::default())
 }
 
 fn restore(state: &mut State, saved: &State) {

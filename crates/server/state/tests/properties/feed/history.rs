@@ -108,7 +108,7 @@ impl Cluster {
         self.now_ms += after_ms;
         self.log_index += 1;
         let is_restore = matches!(operation, Operation::Restore(_));
-        let command = Command { now_ms: self.now_ms, operation };
+        let command = Command::new(self.now_ms, operation);
         let response = self.state.apply(self.log_index, command, &mut Changes::default());
         assert!(!is_restore || response == Response::Done, "{response:?}");
     }

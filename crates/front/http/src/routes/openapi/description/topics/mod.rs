@@ -12,6 +12,7 @@ mod explain;
 mod failover;
 mod grids;
 mod health;
+mod history;
 mod intentions;
 mod kv;
 mod login;
@@ -39,6 +40,7 @@ pub(super) fn all() -> Vec<Topic> {
         health::topic(),
         transactions::topic(),
         changes::topic(),
+        history::topic(),
         prepared_queries::topic(),
         events::topic(),
         coordinates::topic(),

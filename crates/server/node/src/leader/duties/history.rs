@@ -1,0 +1,48 @@
+//! Adds the election to the history, and has old changes expire while nothing is written.
+
+use std::time::Duration;
+
+use quorate_state::Operation;
+use quorate_state::history::{self, Event};
+use tracing::warn;
+
+use super::{Leader, interval};
+
+/// How much longer than their age allows changes may stay in an idle cluster.
+const GRANULARITY: Duration = Duration::from_secs(30);
+
+pub(super) async fn run(leader: Leader) {
+    note_election(&leader).await;
+    let mut round = interval(GRANULARITY);
+    loop {
+        round.tick().await;
+        let Ok(timestamp) = leader.server.timestamp() else { continue };
+        if leader.store.published().history().is_some_and(|history| history.has_expired(timestamp.now_ms)) {
+            propose(&leader, history::Operation::Expire).await;
+        }
+    }
+}
+
+/// Turns on old values in a cluster that was empty when this term began. In any other, somebody may count on a deleted
+/// secret being gone, so that is left to the operator.
+pub(super) async fn begin(leader: &Leader) {
+    if leader.store.clock.began_empty(leader.term) {
+        propose(leader, history::Operation::KeepValuesIfNew).await;
+        note_election(leader).await;
+    }
+}
+
+async fn note_election(leader: &Leader) {
+    let elected = Event::Elected { server: leader.local.name().to_owned(), term: leader.term };
+    propose(leader, history::Operation::Note(elected)).await;
+}
+
+async fn propose(leader: &Leader, operation: history::Operation) {
+    let operation = Operation::History(operation.into());
+    let takes_it = |state: &quorate_state::State| state.history().is_some() && !state.is_fenced_against(&operation);
+    if takes_it(&leader.store.published())
+        && let Err(error) = leader.propose(&operation).await
+    {
+        warn!(%error, "writing to the history failed");
+    }
+}

@@ -1,0 +1,128 @@
+//! Answers requests about the history. Any server reads it, and the leader changes it.
+
+use std::sync::Arc;
+
+use quorate_protocol::history::{
+    self, Failure, HistoryError, HistoryReply, HistoryRequest, HistoryStatus, Planned, UndoReport, UndoRequest,
+};
+use quorate_protocol::{Consistency, Permissions, Refusal, Reply};
+use quorate_state::history::Operation;
+use quorate_state::{Operation as StateOperation, State};
+use tracing::info;
+
+use super::Node;
+use crate::routing::LeaderWait;
+
+impl Node {
+    /// Answers here, or refuses and names the node to ask.
+    pub(super) async fn serve_history(
+        &self,
+        permissions: &Permissions,
+        request: &HistoryRequest,
+        consistency: Consistency,
+        wait: LeaderWait,
+    ) -> Result<Reply, Refusal> {
+        let freshness = self.role.ready(consistency, wait).await?;
+        let outcome = match self.answer_history(permissions.clone(), request.clone(), wait).await {
+            Ok(reply) => Ok(reply),
+            Err(Failure::History(error)) => Err(error),
+            Err(Failure::Refused(refusal)) => return Err(refusal),
+        };
+        Ok(Reply::History(outcome.into(), freshness))
+    }
+
+    async fn answer_history(
+        &self,
+        permissions: Permissions,
+        request: HistoryRequest,
+        wait: LeaderWait,
+    ) -> Result<HistoryReply, Failure> {
+        Ok(match request {
+            HistoryRequest::Timeline(query) => {
+                let key_access = self.acl.key_access();
+                HistoryReply::Timeline(self.look(move |state| query.run(state, &permissions, key_access)).await?)
+            }
+            HistoryRequest::Versions(query) => {
+                HistoryReply::Versions(self.look(move |state| query.run(state, &permissions)).await?)
+            }
+            HistoryRequest::AsOf(query) => {
+                HistoryReply::AsOf(self.look(move |state| query.run(state, &permissions)).await?)
+            }
+            HistoryRequest::Status => self.history_status()?,
+            HistoryRequest::Load => HistoryReply::Load(self.leader.ask_load(wait).await.map_err(Refusal::from)?),
+            HistoryRequest::Undo(request) => HistoryReply::Undo(self.undo(&permissions, request, wait).await?),
+            HistoryRequest::Configure(change) => {
+                let settings = history::of(&self.store.published())?.settings().changed_by(&change);
+                settings.map_err(|invalid| HistoryError::Invalid(invalid.to_string()))?;
+                self.change_history(&permissions, Operation::Configure(change), wait).await?;
+                self.history_status()?
+            }
+            HistoryRequest::Purge(prefix) => {
+                self.change_history(&permissions, Operation::Purge(prefix), wait).await?;
+                self.history_status()?
+            }
+        })
+    }
+
+    /// Looks at the newest state on another thread.
+    async fn look<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&State) -> Result<T, Failure> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let store = Arc::clone(&self.store);
+        self.workers.run(move || work(&store.snapshot())).await?
+    }
+
+    fn history_status(&self) -> Result<HistoryReply, HistoryError> {
+        Ok(HistoryReply::Status(HistoryStatus::of(history::of(&self.store.published())?)))
+    }
+
+    async fn undo(
+        &self,
+        permissions: &Permissions,
+        request: UndoRequest,
+        wait: LeaderWait,
+    ) -> Result<UndoReport, Failure> {
+        self.role.lead(wait).await.map_err(Refusal::from)?;
+        let plan = {
+            let (request, permissions, local) = (request.clone(), permissions.clone(), self.local.clone());
+            move |state: &State| request.plan(state, &permissions, local.site())
+        };
+        let (mut report, planned) = self.look(plan).await?;
+        if !request.accepts(&report) {
+            return Ok(report);
+        }
+        let index = request.undo.index;
+        match planned {
+            Planned::Keys => {
+                self.change_history(permissions, Operation::Undo(request.undo, report.possible), wait).await?
+            }
+            Planned::Config(revert) => {
+                if !self.config_writer.revert(permissions, revert, wait).await?.is_done {
+                    return Err(Refusal::Other("the entry has just changed, so nothing was undone".to_owned()).into());
+                }
+            }
+        }
+        info!(
+            index,
+            steps = report.possible,
+            accessor = permissions.accessor().map(tracing::field::display),
+            "change undone"
+        );
+        report.is_done = true;
+        Ok(report)
+    }
+
+    /// Unlike other writes, these never finalize an upgrade: there is nothing to change before the history has begun.
+    async fn change_history(
+        &self,
+        permissions: &Permissions,
+        operation: Operation,
+        wait: LeaderWait,
+    ) -> Result<(), Failure> {
+        let leader = self.role.lead(wait).await.map_err(Refusal::from)?;
+        history::of(&self.store.published())?;
+        leader.by(permissions.author()).commit(&StateOperation::History(operation.into())).await?;
+        Ok(())
+    }
+}

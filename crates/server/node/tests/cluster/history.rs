@@ -1,0 +1,107 @@
+//! The history in a cluster: through elections, restarts and an upgrade.
+
+use std::time::Duration;
+
+use quorate_protocol::history::{
+    HistoryError, HistoryOutcome, HistoryReply, HistoryRequest, Kind, TimelineQuery, UndoReport, UndoRequest,
+};
+use quorate_protocol::{Body, Consistency, FORMAT_AUTOMATIC_MAX, Proposal, Reply};
+use quorate_state::history::{Conflict, SettingsChange, Undo};
+use quorate_state::{FORMAT_OF_HISTORY, Key, KeyOperation, KeyVerb, Operation};
+use tokio::time::sleep;
+
+use crate::cluster::world::*;
+
+const CLIENT: u8 = 4;
+
+async fn ask(world: &World, request: HistoryRequest) -> HistoryOutcome {
+    match world.serve(CLIENT, Body::History(request.into(), Consistency::Default)).await {
+        Ok(Reply::History(outcome, _)) => *outcome,
+        other => panic!("{other:?}"),
+    }
+}
+
+/// The index and the text of each line, newest first.
+async fn timeline(world: &World, kind: Kind) -> Vec<(u64, String)> {
+    let query = TimelineQuery { kinds: [kind].into(), limit: 100, ..TimelineQuery::default() };
+    match ask(world, HistoryRequest::Timeline(query)).await {
+        Ok(HistoryReply::Timeline(found)) => found.lines.into_iter().map(|line| (line.index, line.text)).collect(),
+        other => panic!("{other:?}"),
+    }
+}
+
+async fn undo(world: &World, index: u64) -> UndoReport {
+    let request = UndoRequest { undo: Undo { index, prefix: Key::EMPTY }, allows_partial: false, is_dry_run: false };
+    match ask(world, HistoryRequest::Undo(request)).await {
+        Ok(HistoryReply::Undo(report)) => report,
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Writes two keys and deletes them. Returns the index of that.
+async fn mishap(world: &World) -> u64 {
+    for key in ["app/a", "app/b"] {
+        world.write(CLIENT, key, key).await.unwrap();
+    }
+    let deletion = Operation::Key(KeyOperation { key: "app/".into(), verb: KeyVerb::DeleteTree });
+    world.node(CLIENT).propose(deletion).await.unwrap();
+    let (index, text) = timeline(world, Kind::Key).await.remove(0);
+    assert_eq!(text, r#"2 keys under "app/" deleted"#);
+    index
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deletion_is_undone_after_every_server_has_crashed() {
+    let mut world = World::start().await;
+    sleep(Duration::from_secs(5)).await;
+    let index = mishap(&world).await;
+    assert_eq!(timeline(&world, Kind::Election).await.len(), 1);
+    for server in SERVERS {
+        world.restart(server, |_, _| {}).await;
+        sleep(Duration::from_secs(30)).await;
+    }
+    let elections = timeline(&world, Kind::Election).await;
+    let leader = world.node(world.leader());
+    assert_eq!(elections[0].1, format!("server {:?} became leader in term {}", leader.name(), leader.status().term));
+    assert!(elections.len() > 1);
+    assert!(undo(&world, index).await.is_done);
+    assert_eq!(world.read(CLIENT, "app/b").await.unwrap(), "app/b");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upgraded_cluster_keeps_old_values_only_when_asked() {
+    let world = World::start_with(|config, _| config.format_of_new_cluster = FORMAT_AUTOMATIC_MAX).await;
+    sleep(Duration::from_secs(60)).await;
+    let turn_on =
+        || HistoryRequest::Configure(SettingsChange { keeps_values: Some(true), ..SettingsChange::default() });
+    assert_eq!(ask(&world, turn_on()).await, Err(HistoryError::NotActive), "it must not finalize the upgrade");
+    let finalize = Proposal { operation: Operation::ActivateFormat(FORMAT_OF_HISTORY), term: None };
+    world.serve(CLIENT, Body::Propose(finalize)).await.unwrap();
+    sleep(Duration::from_secs(60)).await;
+
+    let report = undo(&world, mishap(&world).await).await;
+    assert_eq!((report.is_done, report.steps[0].conflict), (false, Some(Conflict::NoOldValue)));
+    ask(&world, turn_on()).await.unwrap();
+    assert!(undo(&world, mishap(&world).await).await.is_done);
+}
+
+#[tokio::test(start_paused = true)]
+async fn changes_expire_in_an_idle_cluster() {
+    let world = World::start().await;
+    sleep(Duration::from_secs(5)).await;
+    mishap(&world).await;
+    let minute = SettingsChange { age_max_ms: Some(60_000), ..SettingsChange::default() };
+    ask(&world, HistoryRequest::Configure(minute)).await.unwrap();
+    assert!(!timeline(&world, Kind::Key).await.is_empty());
+    sleep(Duration::from_secs(91)).await;
+    assert_eq!(timeline(&world, Kind::Key).await, []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn times_go_by_the_wall_clock_after_a_fast_one_was_corrected() {
+    let world = World::start().await;
+    sleep(Duration::from_secs(5)).await;
+    world.set_wall_back(Duration::from_hours(1));
+    let report = undo(&world, mishap(&world).await).await;
+    assert!(report.time_ms.abs_diff(world.node(1).host().wall.now_ms()) < 5_000);
+}

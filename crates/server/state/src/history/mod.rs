@@ -1,0 +1,187 @@
+//! What has changed, when, and who did it. Exists since format 16.
+//!
+//! The history is part of the replicated state, so it survives whatever that survives. It has five [logs](Log), each
+//! with its own share of the bytes. A change to a key holds the entry that it replaced, which costs no copy. The new
+//! value is in the key's next change, or is its current one.
+//!
+//! **Invariants**
+//! - What is kept depends only on the commands. Sizes are counted by fixed rules, and never measured.
+//! - A log has every change after its [`Horizon`], or says that it hasn't: by [`Entry::follows_gap`], by an
+//!   [`Event::KeysUnknown`], or by an excluded prefix. So a read of the past is right, or refused.
+//! - No type here has a place for a token's secret or a CA's key.
+
+mod entry;
+mod past;
+mod queue;
+mod recording;
+mod settings;
+mod undo;
+
+use std::sync::Arc;
+
+pub use self::entry::{Action, Author, CheckChange, Entry, Event, Gap, KeyChange, LockLoss, Subject, What};
+pub(crate) use self::past::overlap;
+pub use self::past::{Moment, Past, PastError};
+use self::queue::Queue;
+pub(crate) use self::recording::Origin;
+pub use self::recording::common_prefix;
+pub use self::settings::{InvalidSettings, Settings, SettingsChange};
+pub use self::undo::{Conflict, Undo, UndoError, UndoPlan, UndoStep};
+use crate::{Index, Key};
+
+/// What can be done with the history.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Operation {
+    /// Change the settings, and forget what they no longer allow.
+    Configure(SettingsChange),
+    /// Forget all changes to the keys with this prefix.
+    Purge(Key),
+    /// Take back a change to keys, if this many of them can still be taken back.
+    Undo(Undo, usize),
+    /// Record something that the state doesn't see, such as an election.
+    Note(Event),
+    /// Do nothing. Like every command, it moves the clock, which expires old changes.
+    Expire,
+    /// Keep old values from now on, unless a snapshot was restored.
+    KeepValuesIfNew,
+}
+
+/// A part of the history. None can take room from another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Log {
+    /// Keys.
+    Keys,
+    /// Config entries, and so intentions.
+    Config,
+    /// Nodes, instances, checks and lost locks.
+    Catalog,
+    /// Tokens, policies, roles, auth methods and binding rules.
+    Acl,
+    /// Elections, restores, database recoveries and the history's own settings.
+    Cluster,
+}
+
+impl Log {
+    /// All logs.
+    pub const ALL: [Self; 5] = [Self::Keys, Self::Config, Self::Catalog, Self::Acl, Self::Cluster];
+
+    /// Its part of the history's bytes.
+    fn share_of(self, bytes_max: u64) -> u64 {
+        let sixty_fourths = match self {
+            Self::Keys => 48,
+            Self::Config => 4,
+            Self::Catalog => 8,
+            Self::Acl => 3,
+            Self::Cluster => 1,
+        };
+        bytes_max / 64 * sixty_fourths
+    }
+}
+
+/// How far back a log reaches: it has the changes after this index.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Horizon {
+    /// The index.
+    pub index: Index,
+    /// Its time, in milliseconds since the Unix epoch.
+    pub time_ms: u64,
+}
+
+/// A piece of the history in a snapshot.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Record {
+    /// The settings.
+    Settings(Settings),
+    /// A log's horizon, and the bytes that were added to it since it was last thinned out.
+    Log(Log, Horizon, u64),
+    /// The next entry of a log.
+    Entry(Log, Entry),
+}
+
+/// See the module's description.
+#[derive(Clone, Debug, Default)]
+pub struct History {
+    settings: Arc<Settings>,
+    logs: [Queue; Log::ALL.len()],
+}
+
+impl PartialEq for History {
+    fn eq(&self, other: &Self) -> bool {
+        self.records().eq(other.records())
+    }
+}
+
+impl History {
+    /// A history that begins now.
+    pub(crate) fn starting_at(horizon: Horizon) -> Self {
+        Self { settings: Arc::default(), logs: Log::ALL.map(|_| Queue::starting_at(horizon)) }
+    }
+
+    /// Its settings.
+    pub fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    /// The entries of a log, newest first.
+    pub fn newest_first(&self, log: Log) -> impl Iterator<Item = &Entry> {
+        self.logs[log as usize].newest_first()
+    }
+
+    /// The newest entry of a log.
+    pub fn newest(&self, log: Log) -> Option<&Entry> {
+        self.logs[log as usize].newest()
+    }
+
+    /// How far back a log reaches.
+    pub fn horizon(&self, log: Log) -> Horizon {
+        self.logs[log as usize].horizon
+    }
+
+    /// How many bytes a log counts for.
+    pub fn bytes(&self, log: Log) -> u64 {
+        self.logs[log as usize].bytes()
+    }
+
+    /// How many bytes a log may have.
+    pub fn bytes_max(&self, log: Log) -> u64 {
+        log.share_of(self.settings.bytes_max)
+    }
+
+    /// Whether an entry is too old to keep at this time.
+    pub fn has_expired(&self, now_ms: u64) -> bool {
+        let oldest_ms = now_ms.saturating_sub(self.settings.age_max_ms);
+        self.logs.iter().any(|log| log.oldest().is_some_and(|entry| entry.clock_ms < oldest_ms))
+    }
+
+    /// Whether one of the next commands may take long, because a large log is due to be thinned out.
+    pub(crate) fn is_slow_soon(&self) -> bool {
+        Log::ALL.into_iter().zip(&self.logs).any(|(log, queue)| queue.is_slow_soon(self.bytes_max(log)))
+    }
+
+    /// Forgets the entries that are too old.
+    pub(crate) fn expire(&mut self, now_ms: u64) {
+        let oldest_ms = now_ms.saturating_sub(self.settings.age_max_ms);
+        self.logs.iter_mut().for_each(|log| log.forget_before(oldest_ms));
+    }
+
+    pub(crate) fn records(&self) -> impl Iterator<Item = Record> {
+        let of_logs = Log::ALL.into_iter().zip(&self.logs).flat_map(|(log, queue)| {
+            let entries = queue.oldest_first().map(move |entry| Record::Entry(log, entry.clone()));
+            // It comes last, because adding the entries again changes the count.
+            entries.chain([Record::Log(log, queue.horizon, queue.added_bytes)])
+        });
+        std::iter::once(Record::Settings(Settings::clone(&self.settings))).chain(of_logs)
+    }
+
+    pub(crate) fn load(&mut self, record: Record) {
+        match record {
+            Record::Settings(settings) => self.settings = Arc::new(settings),
+            Record::Entry(log, entry) => self.logs[log as usize].push(entry),
+            Record::Log(log, horizon, added_bytes) => {
+                let queue = &mut self.logs[log as usize];
+                queue.horizon = horizon;
+                queue.added_bytes = added_bytes;
+            }
+        }
+    }
+}

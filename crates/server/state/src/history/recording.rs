@@ -1,0 +1,104 @@
+//! Adds what a command has done to the history, and forgets what an operator wants forgotten.
+
+use std::sync::Arc;
+
+use super::queue::Verdict;
+use super::{Author, Entry, Event, Gap, History, KeyChange, Log, Settings, What};
+use crate::{Index, Key};
+
+/// What all entries of one command have in common.
+#[derive(Clone, Copy)]
+pub(crate) struct Origin {
+    pub(crate) index: Index,
+    pub(crate) time_ms: u64,
+    pub(crate) clock_ms: u64,
+    pub(crate) author: Author,
+}
+
+impl History {
+    /// Adds what a command has done, and makes room for it.
+    pub(crate) fn add(&mut self, origin: Origin, changes: Vec<KeyChange>, events: impl Iterator<Item = Event>) {
+        let bytes_before = Log::ALL.map(|log| self.bytes(log));
+        self.add_keys(origin, changes);
+        events.for_each(|event| self.add_event(origin, event, bytes_before));
+        for (log, queue) in Log::ALL.into_iter().zip(&mut self.logs) {
+            queue.fit(log.share_of(self.settings.bytes_max));
+        }
+    }
+
+    /// Adds all changes of a command, or only that there were too many.
+    fn add_keys(&mut self, origin: Origin, changes: Vec<KeyChange>) {
+        let keys_in_command = u32::try_from(changes.len()).unwrap_or(u32::MAX);
+        let settings = &self.settings;
+        let kept = changes.into_iter().filter(|change| !settings.excludes(&change.key)).map(|change| {
+            What::Key(KeyChange { old: change.old.filter(|_| settings.keeps_values), keys_in_command, ..change })
+        });
+        let kept = Vec::from_iter(kept);
+        if kept.iter().map(What::bytes).sum::<u64>() <= self.bytes_max(Log::Keys) / 4 * 3 {
+            kept.into_iter().for_each(|what| self.push(Log::Keys, origin, what));
+        } else if let (Some(first), Some(last)) = (kept.first().and_then(What::key), kept.last().and_then(What::key)) {
+            let gap = Event::of_gap(&common_prefix(first, last), Gap::TooLarge(kept.len() as u64));
+            self.push(Log::Keys, origin, What::Event(gap.into()));
+        }
+    }
+
+    /// The events of one command may take a quarter of a log, so that it can't push out everything else. Those among the
+    /// keys mark gaps, so they are always added.
+    fn add_event(&mut self, origin: Origin, event: Event, bytes_before: [u64; Log::ALL.len()]) {
+        let logs = event.logs();
+        let what = What::Event(event.into());
+        if what.key().is_some_and(|key| self.settings.excludes(key)) {
+            return;
+        }
+        for &log in logs {
+            let room = (bytes_before[log as usize] + self.bytes_max(log) / 4).saturating_sub(self.bytes(log));
+            let keeps_value = self.settings.keeps_values && what.bytes() <= room;
+            let kept = if keeps_value { None } else { what.without_value() }.unwrap_or_else(|| what.clone());
+            if log == Log::Keys || kept.bytes() <= room {
+                self.push(log, origin, kept);
+            }
+        }
+    }
+
+    fn push(&mut self, log: Log, Origin { index, time_ms, clock_ms, author }: Origin, what: What) {
+        self.logs[log as usize].push(Entry { index, time_ms, clock_ms, author, follows_gap: false, what });
+    }
+
+    /// Forgets everything about the keys with a prefix. Returns the event that marks the gap.
+    pub(crate) fn purge(&mut self, prefix: &Key) -> Event {
+        let is_purged = |key: &Key| key.as_bytes().starts_with(prefix.as_bytes());
+        for log in &mut self.logs {
+            log.revise(|entry| if entry.what.key().is_some_and(is_purged) { Verdict::Drop } else { Verdict::Keep });
+        }
+        Event::of_gap(prefix, Gap::Purged)
+    }
+
+    /// Replaces the settings, and forgets what the new ones would not have kept. Returns the events to record.
+    pub(crate) fn configure(&mut self, new: Settings) -> Vec<Event> {
+        let old = self.settings.clone();
+        if *old == new {
+            return Vec::new();
+        }
+        let mut events = Vec::from_iter(new.excluded.difference(&old.excluded).map(|prefix| self.purge(prefix)));
+        let included = old.excluded.difference(&new.excluded);
+        events.extend(included.map(|prefix| Event::of_gap(prefix, Gap::Excluded)));
+        if old.keeps_values && !new.keeps_values {
+            let without_value = |entry: &Entry| match entry.what.without_value() {
+                Some(what) => Verdict::Replace(Entry { what, ..*entry }),
+                None => Verdict::Keep,
+            };
+            self.logs.iter_mut().for_each(|log| log.revise(without_value));
+        }
+        self.settings = Arc::new(new);
+        events.push(Event::Configured);
+        events
+    }
+}
+
+/// The longest prefix of two keys, and so of all between them. It doesn't end in the middle of a character.
+pub fn common_prefix(one: &Key, other: &Key) -> Key {
+    let bytes = one.as_bytes();
+    let length = bytes.iter().zip(other.as_bytes()).take_while(|(one, other)| one == other).count();
+    let is_boundary = |at: &usize| bytes.get(*at).is_none_or(|byte| byte & 0xc0 != 0x80);
+    bytes[..(0..=length).rfind(is_boundary).unwrap_or(0)].into()
+}
