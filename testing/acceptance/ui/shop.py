@@ -24,6 +24,7 @@ SECURED = f"""-hcl=primary_datacenter = "east"
 # The address of each kind of page, and a text that shows that it has loaded.
 PAGES = {
     "home": ("", "1 instance of checkout is failing"),
+    "timeline": ("timeline", "The history reaches back to"),
     "services": ("services", "payments"),
     "service": ("services/checkout", "checkout.service.east.consul"),
     "instance": ("services/checkout?node=app-2&id=checkout-2", "connection refused"),

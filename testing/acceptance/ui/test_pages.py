@@ -10,7 +10,7 @@ from server import ACCEPTANCE
 from shop import PAGES
 from tab import DESKTOP, PHONE, Tab
 
-SECTIONS = ["", "services", "nodes", "kv", "locks", "servers", "datacenters", "acls", "databases", "grids", "actors"]
+SECTIONS = ["", "timeline", "services", "nodes", "kv", "locks", "servers", "datacenters", "acls", "databases", "grids", "actors"]
 CONNECT = ["connect", "connect/graph", "connect/check", "connect/config", "connect/ca"]
 
 

@@ -17,6 +17,7 @@ import { Home } from "./pages/home/overview.js";
 import { Keys } from "./pages/keys/browser.js";
 import { Locks } from "./pages/locks.js";
 import { Servers } from "./pages/servers.js";
+import { TimelinePage } from "./pages/timeline.js";
 import { Overlays } from "./parts/action.js";
 import { Connection } from "./parts/connection.js";
 import { Heading } from "./parts/layout.js";
@@ -27,6 +28,7 @@ import { Message } from "./parts/states.js";
 const GROUPS = [
   [
     { section: "", title: "Home", view: Home },
+    { section: "timeline", title: "Timeline", view: TimelinePage },
     { section: "services", title: "Services", view: Services },
     { section: "nodes", title: "Nodes", view: Nodes },
     { section: "connect", title: "Connect", view: Connect },

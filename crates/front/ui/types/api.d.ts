@@ -288,3 +288,59 @@ interface Subsystem {
   Queue: number | null;
   Errors: number | null;
 }
+
+type Horizon = { Index: number; Time: string };
+type Timeline = { Events: TimelineEvent[]; Next: number | null; Horizon: Horizon };
+
+interface TimelineEvent {
+  Index: number;
+  Time: string;
+  Author: string;
+  Kind: string;
+  Text: string;
+  Node: string;
+  Service: string;
+  Name: string;
+  Key: string | null;
+  Keys: number;
+  From: string;
+  To: string;
+  Output: string;
+  Count: number;
+  FirstTime: string;
+  Thinned: boolean;
+}
+
+type Version = {
+  Index: number;
+  Time: string | null;
+  Author: string;
+  Action: string;
+  Value: string | null;
+  Flags: string;
+};
+
+interface Versions {
+  Versions: Version[];
+  More: boolean;
+  Thinned: boolean;
+  Excluded: boolean;
+  ValuesShown: boolean;
+  Horizon: Horizon;
+}
+
+interface UndoReport {
+  Kind: string;
+  Possible: number;
+  Conflicts: number;
+  Missing: number;
+  ChangedCatalog: boolean;
+  Steps: { Name: string; Action: string; WasLocked: boolean; Conflict: string }[];
+}
+
+type LoadSample = {
+  Time: string;
+  WritesPerSecond: number;
+  CommitMilliseconds: number | null;
+  Lag: Record<string, number>;
+};

@@ -6,7 +6,7 @@ import { useLive } from "./live.js";
 /** @type {Level[]} */
 export const WORST_FIRST = ["critical", "warning", "maintenance", "passing", "unknown"];
 
-/** @param {Check} check
+/** @param {{CheckID: string, Status: string}} check
  * @returns {Level} */
 export function levelOfCheck({ CheckID, Status }) {
   if (/^_(node|service|operator)_maintenance(:|$)/.test(CheckID)) return "maintenance";

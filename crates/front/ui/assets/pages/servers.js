@@ -3,12 +3,13 @@
 import { call, checked, send } from "../lib/api.js";
 import { download } from "../lib/bytes.js";
 import { command } from "../lib/commands.js";
-import { byName, count, number } from "../lib/format.js";
+import { byName, count, duration, number } from "../lib/format.js";
 import { useLive } from "../lib/live.js";
 import { linkTo, route } from "../lib/router.js";
 import { settings } from "../lib/settings.js";
 import { html } from "../lib/view.js";
 import { offer } from "../parts/action.js";
+import { Plot } from "../parts/charts.js";
 import { outage } from "../parts/connection.js";
 import { Status } from "../parts/icon.js";
 import { Heading, Section, Tile, code } from "../parts/layout.js";
@@ -17,6 +18,8 @@ import { table } from "../parts/table.js";
 
 /** Gossip's number for a member that is alive. */
 const ALIVE = 1;
+/** The leader takes a sample every ten seconds. */
+const LOAD_POLL_MS = 5000;
 
 /** @param {RaftServer} server
  * @returns {Action} */
@@ -95,12 +98,51 @@ function zones({ RedundancyZones = {}, Servers }) {
   `;
 }
 
+/** @param {number} entries */
+const countOfEntries = (entries) => count(entries, "entry", "entries");
+
+/** @param {LoadSample[]} samples */
+function load(samples) {
+  /** @type {(label: string, values: number[], format: (value: number) => string) => View} */
+  const tile = (label, values, format) =>
+    values.length > 0 &&
+    html`<${Tile} label=${label} value=${format(values[values.length - 1])} note=${html`<${Plot} values=${values} format=${format} />`} />`;
+  const length = Date.parse(samples[samples.length - 1].Time) - Date.parse(samples[0].Time);
+  return html`
+    <${Section} title="Load" actions=${html`<span class="muted">Last ${duration(length)}, at this leader</span>`}>
+      <div class="tiles">
+        ${tile(
+          "Writes per second",
+          samples.map((it) => it.WritesPerSecond),
+          (it) => number(Math.round(10 * it) / 10),
+        )}
+        ${tile(
+          "Time to commit",
+          samples.flatMap((it) => it.CommitMilliseconds ?? []),
+          duration,
+        )}
+        ${tile(
+          "Largest lag",
+          samples.map((it) => Math.max(0, ...Object.values(it.Lag))),
+          countOfEntries,
+        )}
+      </div>
+    <//>
+  `;
+}
+
 /** @param {{cluster: RaftCluster, members: Member[]}} props */
 function Cluster({ cluster, members }) {
   const leader = cluster.Servers[cluster.Leader];
   const servers = Object.values(cluster.Servers).sort((a, b) => byName(a.Name, b.Name));
-  const lag = (/** @type {RaftServer} */ server) =>
-    count(Math.max(0, leader.LastIndex - server.LastIndex), "entry", "entries");
+  /** @type {Live<LoadSample[]>} */
+  const { data: samples = [] } = useLive("operator/load", {}, { everyMs: LOAD_POLL_MS });
+  const lag = (/** @type {RaftServer} */ server) => html`
+    <span class="line">
+      ${countOfEntries(Math.max(0, leader.LastIndex - server.LastIndex))}
+      <${Plot} values=${samples.flatMap((it) => it.Lag[server.Name] ?? [])} format=${countOfEntries} />
+    </span>
+  `;
   return html`
     <div class="tiles">
       <${Tile} label="Leader" value=${leader?.Name ?? "none"} note=${leader?.Address} />
@@ -123,6 +165,7 @@ function Cluster({ cluster, members }) {
       Actions: (server) =>
         server.Status === "voter" && server.Healthy && offer("Make leader", ["operator"], () => transfer(server)),
     })}
+    ${samples.length > 1 && load(samples)}
     ${cluster.RedundancyZones && zones(cluster)}
   `;
 }

@@ -12,6 +12,7 @@ const PATHS = {
   maintenance: "M4 4h16v16H4zm6 5v6m4-6v6",
   unknown: `${CIRCLE}m5 0h8`,
   home: "M3 12h4l3-7 4 14 3-7h4",
+  timeline: `${CIRCLE}m9-5v5l3 2`,
   services: "M12 3 4 7.5v9l8 4.5 8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9",
   nodes: "M3 5h18v11H3zm5 15h8m-4-4v4",
   connect: "M4 8h16m-4-4 4 4-4 4m4 4H4m4-4-4 4 4 4",

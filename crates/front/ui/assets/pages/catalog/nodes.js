@@ -2,15 +2,18 @@
 
 import { address, duration, shorten } from "../../lib/format.js";
 import { levelOfChecks, roundTripMs, useFailingChecks, worst, worstFirst } from "../../lib/health.js";
+import { useHealthHistory } from "../../lib/history.js";
 import { useLive } from "../../lib/live.js";
 import { link, linkTo, routeName } from "../../lib/router.js";
 import { html, useMemo } from "../../lib/view.js";
+import { HealthStrip } from "../../parts/charts.js";
 import { Status } from "../../parts/icon.js";
 import { Facts, Heading, Section, code, metaTags, tags } from "../../parts/layout.js";
 import { Empty, both, loaded } from "../../parts/states.js";
 import { Filters, matching, table } from "../../parts/table.js";
 import { actionsFor } from "./actions.js";
 import { Checks } from "./checks.js";
+import { RecentHealth } from "./recent.js";
 
 /** Servers store coordinates no more often. */
 const COORDINATES_MS = 5000;
@@ -38,6 +41,9 @@ function AllNodes() {
     }));
     return worstFirst(withChecks.map((node) => ({ ...node, level: levelOfNode(node.checks) })));
   }, [nodes.data, failing.data]);
+  const timeline = useHealthHistory().data;
+  const strip = (/** @type {{name: string, checks: Check[]}} */ { name, checks }) =>
+    html`<${HealthStrip} timeline=${timeline} events=${timeline?.Events.filter((it) => it.Node === name)} failing=${checks} />`;
   const shown = matching(rows, (row) => [
     row.name,
     row.Address,
@@ -50,6 +56,7 @@ function AllNodes() {
       Status: (row) => html`<${Status} level=${row.level} />`,
       Address: (row) => code(row.Address),
       "Not passing": (row) => shorten(row.checks.map((check) => `${check.ServiceID} ${check.Name}`).join(", "), 120),
+      ...(timeline && { "Last hour": strip }),
       Metadata: (row) => metaTags(row.Meta, 3),
     })}
   `;
@@ -118,6 +125,7 @@ function OneNode({ name }) {
         ["Sessions", html`<a href=${link("locks", { filter: name })}>Locks on this node</a>`],
       ]}
     />
+    <${RecentHealth} node=${name} checks=${node.Checks ?? []} />
     <${Section} title="Instances">${instances(node)}<//>
     <${Checks} checks=${node.Checks ?? []} />
     <${Section} title="Round trips"><${RoundTrips} name=${name} /><//>

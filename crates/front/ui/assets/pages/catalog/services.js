@@ -3,10 +3,12 @@
 import { command } from "../../lib/commands.js";
 import { address, number, plain, shorten } from "../../lib/format.js";
 import { levelOfChecks, rateServices, useFailingChecks, worstFirst } from "../../lib/health.js";
+import { useHealthHistory } from "../../lib/history.js";
 import { useLive } from "../../lib/live.js";
 import { link, linkTo, parameter, route, routeName } from "../../lib/router.js";
 import { settings } from "../../lib/settings.js";
 import { html, useMemo } from "../../lib/view.js";
+import { HealthStrip } from "../../parts/charts.js";
 import { Status } from "../../parts/icon.js";
 import { Copyable, Facts, Heading, code, metaTags, tags } from "../../parts/layout.js";
 import { Empty, both, loaded } from "../../parts/states.js";
@@ -14,6 +16,7 @@ import { Filters, matching, table } from "../../parts/table.js";
 import { ServiceConnect, connectFacts, marksOf, upstreams } from "../connect/service.js";
 import { actionsFor } from "./actions.js";
 import { Checks } from "./checks.js";
+import { RecentHealth } from "./recent.js";
 
 export function Services() {
   const name = routeName();
@@ -42,6 +45,15 @@ function AllServices() {
   const services = useLive("internal/ui/services", {}, { blocking: true });
   const failing = useFailingChecks();
   const rows = useMemo(() => rateServices(services.data ?? [], failing.data ?? []), [services.data, failing.data]);
+  const timeline = useHealthHistory().data;
+  const strip = (/** @type {ServiceSummary} */ { Name, Nodes }) => {
+    const hosts = new Set(Nodes);
+    const affects = (/** @type {string} */ service, /** @type {string} */ node) =>
+      service ? service === Name : hosts.has(node);
+    const events = timeline?.Events.filter((it) => affects(it.Service, it.Node));
+    const checks = failing.data?.filter((it) => affects(it.ServiceName, it.Node));
+    return html`<${HealthStrip} timeline=${timeline} events=${events} failing=${checks} />`;
+  };
   const list = () => html`
     <${Filters} label="Search names and tags" rows=${rows} />
     ${table(
@@ -57,6 +69,7 @@ function AllServices() {
         Status: (row) => html`<${Status} level=${row.level} />`,
         Instances: (row) => number(row.InstanceCount),
         Checks: checksMeter,
+        ...(timeline && { "Last hour": strip }),
         Tags: (row) => tags(row.Tags, 4),
       },
     )}
@@ -139,6 +152,7 @@ function OneService({ name }) {
         `,
       },
     )}
+    <${RecentHealth} service=${name} checks=${(instances.data ?? []).flatMap((it) => it.Checks)} />
     <${Copyable} text=${command("explain dns", [], [name])} />
   `;
   const empty = html`<${Empty} icon="services" title="No instances">Nothing is registered under this name here.<//>`;

@@ -1,6 +1,7 @@
 // The config entries of one kind, and one entry.
 
 import { isConnectOff } from "../../lib/api.js";
+import { fromBase64, toText } from "../../lib/bytes.js";
 import { command } from "../../lib/commands.js";
 import { useDraft } from "../../lib/drafts.js";
 import { useLive } from "../../lib/live.js";
@@ -11,6 +12,8 @@ import { Input } from "../../parts/field.js";
 import { Copyable, Facts, Heading, Notice, Output, metaTags } from "../../parts/layout.js";
 import { Empty, both, loaded } from "../../parts/states.js";
 import { Search, matching, table } from "../../parts/table.js";
+import { undo } from "../../parts/undo.js";
+import { VersionList } from "../../parts/versions.js";
 import { useRoots } from "./ca.js";
 import { Editor, create, erase, textOf } from "./editor.js";
 import { KINDS, nameOf, needsFor } from "./kinds.js";
@@ -54,18 +57,23 @@ export function AllEntries({ kind }) {
   `;
 }
 
+/** @param {ConfigEntry} entry */
+function shownText(entry) {
+  const shown = entry.Kind === "inline-certificate" ? { ...entry, PrivateKey: "(hidden)" } : entry;
+  return textOf(shown);
+}
+
 /** @param {ConfigEntry} entry
  * @param {Headers} [headers] */
 function details(entry, headers) {
   const warning = warningOf(headers);
-  const shown = entry.Kind === "inline-certificate" ? { ...entry, PrivateKey: "(hidden)" } : entry;
   return html`
     ${warning && html`<${Notice} level="warning">${warning}<//>`}
     <${Facts} of=${[
       ["Kind", entry.Kind],
       ["Modify index", entry.ModifyIndex],
     ]} />
-    <div class="card value"><${Output} text=${textOf(shown)} /></div>
+    <div class="card value"><${Output} text=${shownText(entry)} /></div>
     <${Copyable} text=${command("config read", [`-kind=${entry.Kind}`, `-name=${nameOf(entry)}`])} />
   `;
 }
@@ -81,6 +89,11 @@ export function OneEntry({ kind, name }) {
     ${offer("Delete", needs, () => erase(entry), "danger")}
     <${Button} kind="primary" needs=${needs} onClick=${() => setDraft({ base: entry, text: textOf(entry) })}>Edit<//>
   `;
+  const textOfVersion = (/** @type {string} */ value) => shownText(parseEntry(toText(fromBase64(value)) ?? "{}"));
+  const undoNewest = (/** @type {Version} */ { Index, Action }, /** @type {boolean} */ isNewest) =>
+    isNewest &&
+    ["created", "changed", "deleted"].includes(Action) &&
+    offer("Undo", needs, () => undo(Index, `${kind} "${name}" ${Action}`));
   return html`
     <${Heading} title=${name} above=${[
       ["Connect", link("connect")],
@@ -94,5 +107,6 @@ export function OneEntry({ kind, name }) {
         ? details(entry, live.headers)
         : html`<${Empty} icon="file" title="No such entry">It may have been deleted.<//>`;
     })}
+    ${!draft && html`<${VersionList} path="history/config/${kind}/${name}" textOf=${textOfVersion} actions=${undoNewest} />`}
   `;
 }

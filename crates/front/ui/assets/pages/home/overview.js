@@ -4,6 +4,7 @@ import { useActorClusters } from "../../lib/actors.js";
 import { token } from "../../lib/api.js";
 import { count, number, plain, shorten, sum } from "../../lib/format.js";
 import { rateServices, useFailingChecks, worstFirst } from "../../lib/health.js";
+import { sinceWhen, useHealthHistory } from "../../lib/history.js";
 import { isOutdated, useLive } from "../../lib/live.js";
 import { link, linkTo, route } from "../../lib/router.js";
 import { settings } from "../../lib/settings.js";
@@ -29,13 +30,14 @@ const DOCTOR_POLL_MS = 4000;
 const withCode = (remedy) => remedy.split("`").map((part, index) => (index % 2 ? html`<code>${part}</code>` : part));
 
 /** @param {Problem} problem */
-const line = ({ level, name, detail, href, remedy }) => html`
+const line = ({ level, name, detail, href, remedy, since }) => html`
   <li>
     <a class="problem" href=${href}>
       <${Status} level=${level} />
       <span>
         <strong>${name}</strong>
         <span class="muted">${remedy ? withCode(remedy) : shorten(plain(detail), 200)}</span>
+        ${since && html`<span class="muted since">${since}</span>`}
       </span>
       <${Icon} name="next" />
     </a>
@@ -147,9 +149,10 @@ export function Home() {
     () => (failing.data ? rateServices(summaries.data ?? [], failing.data) : []),
     [summaries.data, failing.data],
   );
+  const since = sinceWhen(useHealthHistory().data);
   /** @type {Part[]} */
   const parts = [
-    { section: "services", live: failing, problems: () => ofChecks(failing.data ?? [], services) },
+    { section: "services", live: failing, problems: () => ofChecks(failing.data ?? [], services, since) },
     { section: "servers", live: doctor, problems: ofDoctor },
     { section: "datacenters", live: federation, problems: ofDatacenters },
     { section: "databases", live: failover, problems: ofDatabases },

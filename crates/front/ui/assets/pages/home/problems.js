@@ -7,7 +7,8 @@ import { findingText } from "../databases/clusters.js";
 import { levelOfLink, nameOfCopy } from "../datacenters.js";
 import { levelOfState } from "../grids.js";
 
-/** @typedef {{level: Level, name: string, detail: string, href: string, remedy?: string}} Problem */
+/** @typedef {{level: Level, name: string, detail: string, href: string, remedy?: string, since?: string}} Problem */
+/** @typedef {ReturnType<typeof import("../../lib/history.js").sinceWhen>} Since */
 
 /** @type {(level: Level, name: string, detail: string, href: string) => Problem} */
 const problem = (level, name, detail, href) => ({ level, name, detail, href });
@@ -24,15 +25,24 @@ const phrase = (level) => (level === "maintenance" ? "in maintenance" : level ==
 
 /** One line for each node and each service, however many checks fail.
  * @param {Check[]} failing
- * @param {ServiceSummary[]} all */
-export function ofChecks(failing, all) {
+ * @param {ServiceSummary[]} all
+ * @param {Since} since */
+export function ofChecks(failing, all, since) {
+  /** @type {(level: Level, name: string, checks: Check[], href: string) => Problem} */
+  const ofLevel = (level, name, checks, href) => {
+    const worstChecks = checks.filter((check) => levelOfCheck(check) === level);
+    return {
+      ...problem(level, name, reason(checks, level), href),
+      since: since(worstChecks.length ? worstChecks : checks),
+    };
+  };
   const sizes = new Map(all.map((it) => [it.Name, it.InstanceCount]));
   const services = Map.groupBy(failing, (check) => check.ServiceName);
   const nodes = Map.groupBy(services.get("") ?? [], (check) => check.Node);
   services.delete("");
   const ofNodes = [...nodes].map(([name, checks]) => {
     const level = levelOfChecks(checks);
-    return problem(level, `Node ${name} is ${phrase(level)}`, reason(checks, level), linkTo("nodes", name));
+    return ofLevel(level, `Node ${name} is ${phrase(level)}`, checks, linkTo("nodes", name));
   });
   const ofServices = [...services].map(([name, checks]) => {
     const instances = [...Map.groupBy(checks, (check) => `${check.Node}\n${check.ServiceID}`).values()];
@@ -41,7 +51,7 @@ export function ofChecks(failing, all) {
     const share = levels.filter((it) => it === level).length;
     const some = count(share, `instance of ${name} is`, `instances of ${name} are`);
     const affected = share === sizes.get(name) ? `Every instance of ${name} is` : some;
-    return problem(level, `${affected} ${phrase(level)}`, reason(checks, level), linkTo("services", name));
+    return ofLevel(level, `${affected} ${phrase(level)}`, checks, linkTo("services", name));
   });
   return [...ofNodes, ...ofServices];
 }

@@ -125,7 +125,7 @@ export const transfer = (verb, { name, entry }) => ({
  * @returns {Action} */
 export const erase = (selection) => ({
   title: `Delete ${selection.name}`,
-  text: "This can't be undone. It stops if one of these keys changes before you confirm.",
+  text: "The timeline can undo this only if the history keeps these keys. It stops if one of these keys changes before you confirm.",
   verb: "Delete",
   success: "Deleted",
   isDestructive: true,

@@ -4,13 +4,14 @@ import { messageOf } from "../../lib/api.js";
 import { download, fromBase64, fromHex, fromText, toHex, toText } from "../../lib/bytes.js";
 import { useDraft } from "../../lib/drafts.js";
 import { count } from "../../lib/format.js";
-import { link } from "../../lib/router.js";
+import { fitsInPath, link } from "../../lib/router.js";
 import { html, useLayoutEffect, useMemo, useState } from "../../lib/view.js";
 import { Button, offer } from "../../parts/action.js";
 import { Diff } from "../../parts/diff.js";
 import { Input } from "../../parts/field.js";
 import { Facts, Heading, Notice, Output, Section } from "../../parts/layout.js";
 import { Empty, loaded } from "../../parts/states.js";
+import { VersionList } from "../../parts/versions.js";
 import { baseName, create, erase, planWrite, transfer } from "./actions.js";
 import { useEntry } from "./requests.js";
 
@@ -62,6 +63,29 @@ function save(draft, current, after) {
       return { ...plan, preview: difference(current, bytes, flags), after };
     },
   };
+}
+
+/** @param {string} name
+ * @param {Version} version
+ * @param {Entry | null} current
+ * @returns {Action} */
+const restore = (name, { Index, Value, Flags }, current) => ({
+  title: `Restore ${name}`,
+  text: `This writes the value of index ${Index} again, as a new version.`,
+  verb: "Restore",
+  success: "Restored",
+  plan() {
+    const bytes = fromBase64(Value);
+    return { ...planWrite(name, bytes, Flags, current?.ModifyIndex ?? 0), preview: difference(current, bytes, Flags) };
+  },
+});
+
+/** @param {{name: string, current: Entry | null}} props */
+function KeyVersions({ name, current }) {
+  const textOf = (/** @type {string} */ value) => toText(fromBase64(value)) ?? toHex(fromBase64(value));
+  const actions = (/** @type {Version} */ version, /** @type {boolean} */ isNewest) =>
+    version.Value !== null && !isNewest && offer("Restore", undefined, () => restore(name, version, current));
+  return fitsInPath(name) && html`<${VersionList} path="history/kv/${name}" textOf=${textOf} actions=${actions} />`;
 }
 
 /** @param {{draft: Draft, setDraft: (draft?: Draft) => void, current: Entry | null}} props */
@@ -165,5 +189,6 @@ export function OneKey({ name, above }) {
         ? html`<${Value} entry=${entry} />`
         : html`<${Empty} icon="keys" title="No such key">It may have been moved or deleted.<//>`;
     })}
+    ${!draft && live.data !== undefined && html`<${KeyVersions} name=${name} current=${live.data} />`}
   `;
 }

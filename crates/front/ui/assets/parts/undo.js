@@ -1,0 +1,59 @@
+// The dialog that takes a change back. The servers make the plan.
+
+import { call, perform } from "../lib/api.js";
+import { command } from "../lib/commands.js";
+import { count } from "../lib/format.js";
+import { html } from "../lib/view.js";
+import { Output } from "./layout.js";
+
+const CONFLICTS = new Map([
+  ["changed", "it has changed since"],
+  ["locked", "a session holds it"],
+  ["no-old-value", "its old value was not kept"],
+  ["read-only", "it is a copy from a different datacenter"],
+  ["ephemeral", "it was to go with its session, so its owner must write it again"],
+  ["only-lock", "it only lost its lock, and no lock comes back"],
+]);
+
+/** @param {UndoReport} report */
+function preview({ Kind, Steps, Possible, Conflicts, Missing, ChangedCatalog }) {
+  const lines = Steps.map(({ Name, Action, WasLocked, Conflict }) => {
+    const name = Kind ? `${Kind}/${Name}` : Name;
+    if (Conflict) return `leave ${name}: ${CONFLICTS.get(Conflict) ?? Conflict}`;
+    return `${Action} ${name}${WasLocked ? ", without its lock" : ""}`;
+  });
+  if (Possible + Conflicts > Steps.length) lines.push("…");
+  if (ChangedCatalog) lines.push("It also changed nodes, services or checks. Those stay as they are.");
+  const leftOut = Conflicts + Missing;
+  return html`
+    <strong>${count(Possible, Kind ? "entry" : "key")}${leftOut > 0 && `; ${count(leftOut, "more", "more")} can't be taken back`}</strong>
+    <${Output} text=${lines.join("\n")} />
+  `;
+}
+
+/** @param {number} index
+ * @param {string} text What the change was.
+ * @returns {Action} */
+export const undo = (index, text) => ({
+  title: `Undo change ${index}`,
+  text,
+  verb: "Undo",
+  success: "Change undone",
+  async plan() {
+    const path = `history/undo/${index}`;
+    /** @type {UndoReport} */
+    const report = await perform(call("PUT", path, { "dry-run": true }));
+    const { Conflict } = report.Steps[0];
+    if (!report.Possible) throw new Error(`This can't be taken back: ${CONFLICTS.get(Conflict) ?? Conflict}.`);
+    const partial = report.Conflicts + report.Missing > 0 ? "true" : "";
+    return {
+      calls: [call("PUT", path, { partial })],
+      command: command(report.Kind ? "config undo" : "kv undo", partial ? ["-partial"] : [], [String(index)]),
+      preview: preview(report),
+      run: ([request]) =>
+        perform(request).catch((cause) => {
+          throw cause.status === 409 ? new Error("Something has changed meanwhile, so nothing was undone.") : cause;
+        }),
+    };
+  },
+});
