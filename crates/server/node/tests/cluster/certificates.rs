@@ -223,7 +223,7 @@ async fn a_distant_follower_accepts_the_first_certificate_of_a_new_root() {
     let closed = Closed::start(|_| {}).await;
     closed.roots(CaRequest::Roots).await.unwrap();
     let leader = SERVERS.into_iter().zip(&closed.servers).find(|(_, (node, _))| node.leads()).unwrap().0;
-    closed.network.set_distance(ip(leader), ip(leader % 3 + 1), Duration::from_millis(80));
+    closed.network.set_distance(ip(leader), ip(leader % 3 + 1), Duration::from_millis(200));
     closed.enrolment(leader).begin(&Caller::anonymous()).await.unwrap();
     assert!(closed.is_accepted().await);
 }

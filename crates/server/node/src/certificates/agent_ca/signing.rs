@@ -9,17 +9,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_ca::agents;
+use quorate_consensus::Follower;
 use quorate_protocol::{Applicant, CaRequest, Consistency, Grant, Refusal, Reply};
 use quorate_state::{
     AclEntry, AclOperation, BuiltInCa, Grants, NodeIdentity, Operation, Response, Root, Secret, Token,
 };
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
 use super::{Ca, Issuing, Newcomer};
 use crate::routing::LeaderWait;
 use crate::routing::members::{Presence, servers};
 use crate::server::{Leading, Server};
+
+/// For how many election timeouts a new root waits for the followers.
+const NEW_ROOT_TIMEOUTS: u32 = 3;
+/// How often to look at the followers meanwhile.
+const FOLLOWERS_POLL: Duration = Duration::from_millis(20);
 
 /// A root is replaced when less than this fraction of its life is left.
 const LAST_PART: u32 = 10;
@@ -157,14 +163,13 @@ impl Ca {
         }
     }
 
-    /// Waits while the root is so new that followers would refuse what it signs. They may learn of it only with the next
-    /// heartbeat.
+    /// Waits while the root is so new that followers would refuse what it signs. One that doesn't answer is given up on.
     async fn until_followers_trust(&self, Signer { leader, issuing }: Signer<'_>, ca: &BuiltInCa) {
         let Some(root) = ca.roots.first() else { return };
         let left = Duration::from_millis(root.trusted_until_ms.saturating_sub(self.local.host.wall.now_ms()));
         let age = issuing.root_lifetime.saturating_sub(left);
-        // That is at least two heartbeats.
-        sleep((leader.server.election_timeout / 2).saturating_sub(age)).await;
+        let Some(wait_max) = (leader.server.election_timeout * NEW_ROOT_TIMEOUTS).checked_sub(age) else { return };
+        let _ = timeout(wait_max, until_followers_commit(leader.server)).await;
     }
 
     /// Replaces the root of `old`, unless a different request is faster. Returns the CA that follows.
@@ -202,6 +207,21 @@ impl Ca {
 
 fn not_made(error: quorate_ca::Error) -> Refusal {
     Refusal::Other(format!("the certificate can't be made: {error}"))
+}
+
+/// Waits until all followers know that what is in the log now is committed, and have had a moment to apply it.
+async fn until_followers_commit(server: &Server) {
+    let until_all = async |is_so: &(dyn Fn(&Follower) -> bool + Sync)| {
+        while !server.consensus.followers().values().all(is_so) {
+            sleep(FOLLOWERS_POLL).await;
+        }
+    };
+    let last_index = server.status().progress.last_log.map(|last| last.index);
+    until_all(&|follower| follower.matched.map(|last| last.index) >= last_index).await;
+    // Only a later request tells them of the commit.
+    let stored = Some(Instant::now());
+    until_all(&|follower| follower.last_contact > stored).await;
+    sleep(FOLLOWERS_POLL).await;
 }
 
 fn addresses_of_servers(server: &Server) -> Vec<IpAddr> {
