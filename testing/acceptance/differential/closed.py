@@ -127,6 +127,14 @@ class Cluster:
             is_synced = lambda node: node and "lan_ipv4" in (node["Node"]["TaggedAddresses"] or {})  # noqa: E731
             agent.wait_for(f"/v1/catalog/node/{name}?token={secret}", is_synced)
             agent.wait_for(f"/v1/health/node/{name}?token={secret}", bool)
+        if secret:
+            self.wait_for_current_acls(secret)
+
+    def wait_for_current_acls(self, secret: str) -> None:
+        """An agent of Consul 1.8 starts with legacy ACLs, which deny what policies allow. Its tags say when it has left them."""
+        for place, agent in self.agents.items():
+            if (CONSUL_SERVERS if place == BACKEND else CONSUL_AGENTS) == reference.DEBIAN_VERSION:
+                agent.wait_for(f"/v1/agent/self?token={secret}", lambda own: own["Member"]["Tags"]["acls"] != "2")
 
     def sides(self, name: str, secret: str | None) -> dict[str, Side]:
         """A side for each agent. They share the names of ids and what a case takes from answers."""

@@ -68,6 +68,8 @@ def restart(pair: Pair) -> None:
     pair.launch()
     for agent in pair.agents():
         agent.wait_for(f"/v1/acl/token/self?consistent&token={MANAGEMENT}", bool)
+    for cluster in pair.clusters:
+        cluster.wait_for_current_acls(MANAGEMENT)
 
 
 @case
@@ -76,7 +78,8 @@ def when_no_server_answers(both):
 
 
 def without_servers(both, down_policy: str) -> None:
-    settings = {"tokens": TOKENS, "down_policy": down_policy, "token_ttl": "1ms", "policy_ttl": "1ms"}
+    # Consul caches a failed lookup as "not found", and the next request may come within a millisecond.
+    settings = {"tokens": TOKENS, "down_policy": down_policy, "token_ttl": "1ns", "policy_ttl": "1ns"}
     pair = Pair(both, {"acl": DENYING | settings} | IMPATIENT, ["leader", CLIENT])
     with both.noting(f"down: {down_policy}"), pair.at(both, "leader", CLIENT) as (server, client):
         secrets = {name: token(server, READ_ONLY).secret for name in ("cached", "never seen")}

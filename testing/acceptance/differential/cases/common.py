@@ -245,7 +245,8 @@ def another_datacenter(both):
     both.put("/v1/session/renew/x?dc=elsewhere")
     both.put("/v1/event/fire/x?dc=elsewhere")
     both.get("/v1/snapshot?dc=elsewhere")
-    both.put("/v1/snapshot?dc=elsewhere", "x")
+    # Without a body, or Consul's server may reset the connection before its agent has read the error.
+    both.put("/v1/snapshot?dc=elsewhere")
     both.put("/v1/catalog/register", {"Datacenter": "elsewhere", "Node": "far", "Address": "10.0.0.1"})
     both.put("/v1/catalog/deregister", {"Datacenter": "elsewhere", "Node": "far"})
     both.put("/v1/catalog/register?dc=elsewhere", {"Node": "near", "Address": "10.0.0.1"})
