@@ -1,7 +1,9 @@
 //! Which module translates which request. A new kind of request doesn't compile until it has an arm here.
 
 use quorate_protocol::inspect::Inspect;
-use quorate_protocol::{Ask, Body, BoxFuture, Consistency, FederationRequest, Query, Reply, StatusFreshness};
+use quorate_protocol::{
+    Ask, Body, BoxFuture, Consistency, DoctorRequest, FederationRequest, Query, Reply, StatusFreshness,
+};
 
 use crate::call::Call;
 use crate::error::Error;
@@ -46,6 +48,8 @@ pub(crate) fn serve<'a>(call: &'a Call, body: &'a Body) -> Serving<'a> {
             Inspect::Access(_) => "explaining permissions",
             Inspect::LoginMethods => "logging in with a browser",
         }),
+        // The doctor never asks Consul's servers for their last backup, so there is nothing to record.
+        Body::Doctor(DoctorRequest::AnnounceBackup) => Box::pin(std::future::ready(Ok(Reply::Done))),
         Body::Doctor(_) => refuse("examining a cluster"),
         Body::History(..) => refuse("the history"),
         Body::Counts => refuse("counting entries"),

@@ -68,6 +68,10 @@ fn decode(text: &str) -> Option<u64> {
 impl Doctor {
     /// Has all servers record a backup. It succeeds if one of them does.
     pub(super) async fn announce_backup(&self, caller: &Caller) -> Result<(), Refusal> {
+        // No rule asks for the backups of servers of a different kind.
+        if self.role.router().uses_upstream() {
+            return Ok(());
+        }
         let call = calls::record_backup().by(self.caller_for_servers(caller));
         let mut servers = self.other_own_servers();
         servers.retain(|server| server.presence == Presence::Alive && server.format_newest >= FORMAT_OF_DOCTOR);
