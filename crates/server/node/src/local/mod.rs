@@ -1,5 +1,6 @@
 //! Who this node is.
 
+pub(crate) mod fair_queue;
 pub(crate) mod generations;
 pub(crate) mod workers;
 

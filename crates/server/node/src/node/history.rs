@@ -1,4 +1,7 @@
 //! Answers requests about the history. Any server reads it, and the leader changes it.
+//!
+//! A request may scan a whole log. Scans have a queue of their own and run one at a time, so they take one core at most,
+//! and nothing else ever waits for them.
 
 use std::sync::Arc;
 
@@ -6,12 +9,19 @@ use quorate_protocol::history::{
     self, Failure, HistoryError, HistoryReply, HistoryRequest, HistoryStatus, Planned, UndoReport, UndoRequest,
 };
 use quorate_protocol::{Consistency, Permissions, Refusal, Reply};
-use quorate_state::history::Operation;
+use quorate_state::history::{Author, Operation};
 use quorate_state::{Operation as StateOperation, State};
 use tracing::info;
 
 use super::Node;
 use crate::routing::LeaderWait;
+
+/// Who waits for a scan. Undo has lanes of its own, because without ACLs all callers are the same.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Lane {
+    Read(Author),
+    Undo(Author),
+}
 
 impl Node {
     /// Answers here, or refuses and names the node to ask.
@@ -37,16 +47,17 @@ impl Node {
         request: HistoryRequest,
         wait: LeaderWait,
     ) -> Result<HistoryReply, Failure> {
+        let lane = Lane::Read(permissions.author());
         Ok(match request {
             HistoryRequest::Timeline(query) => {
                 let key_access = self.acl.key_access();
-                HistoryReply::Timeline(self.look(move |state| query.run(state, &permissions, key_access)).await?)
+                HistoryReply::Timeline(self.scan(lane, move |state| query.run(state, &permissions, key_access)).await?)
             }
             HistoryRequest::Versions(query) => {
-                HistoryReply::Versions(self.look(move |state| query.run(state, &permissions)).await?)
+                HistoryReply::Versions(self.scan(lane, move |state| query.run(state, &permissions)).await?)
             }
             HistoryRequest::AsOf(query) => {
-                HistoryReply::AsOf(self.look(move |state| query.run(state, &permissions)).await?)
+                HistoryReply::AsOf(self.scan(lane, move |state| query.run(state, &permissions)).await?)
             }
             HistoryRequest::Status => self.history_status()?,
             HistoryRequest::Load => HistoryReply::Load(self.leader.ask_load(wait).await.map_err(Refusal::from)?),
@@ -64,13 +75,21 @@ impl Node {
         })
     }
 
-    /// Looks at the newest state on another thread.
-    async fn look<T: Send + 'static>(
+    /// Scans the newest state on another thread, when it is the caller's turn.
+    async fn scan<T: Send + 'static>(
         &self,
+        lane: Lane,
         work: impl FnOnce(&State) -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
+        let permit = self.history_scans.take(lane).await.map_err(Refusal::from)?;
+        self.workers.account().check_room().map_err(Refusal::from)?;
         let store = Arc::clone(&self.store);
-        self.workers.run(move || work(&store.snapshot())).await?
+        let scan = move || {
+            // The scan goes on if the caller goes away, so the permit is its own.
+            let _permit = permit;
+            work(&store.snapshot())
+        };
+        self.local.host.offload(scan).await.ok_or_else(Refusal::stopping)?
     }
 
     fn history_status(&self) -> Result<HistoryReply, HistoryError> {
@@ -85,10 +104,12 @@ impl Node {
     ) -> Result<UndoReport, Failure> {
         self.role.lead(wait).await.map_err(Refusal::from)?;
         let plan = {
-            let (request, permissions, local) = (request.clone(), permissions.clone(), self.local.clone());
+            let request = request.clone();
+            let permissions = permissions.clone();
+            let local = self.local.clone();
             move |state: &State| request.plan(state, &permissions, local.site())
         };
-        let (mut report, planned) = self.look(plan).await?;
+        let (mut report, planned) = self.scan(Lane::Undo(permissions.author()), plan).await?;
         if !request.accepts(&report) {
             return Ok(report);
         }

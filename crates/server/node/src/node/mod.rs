@@ -23,6 +23,7 @@ use crate::doctor::Doctor;
 use crate::federation::Datacenters;
 use crate::leader::LeaderState;
 use crate::local::Local;
+use crate::local::fair_queue::FairQueue;
 use crate::local::workers::Workers;
 use crate::membership::pool::Pool;
 use crate::reads::{Parked, Reads};
@@ -51,6 +52,7 @@ pub(crate) struct Node {
     pub(crate) datacenters: Arc<Datacenters>,
     pub(crate) service_ca: Arc<ServiceIssuer>,
     pub(crate) doctor: Arc<Doctor>,
+    pub(crate) history_scans: FairQueue<history::Lane>,
     /// See [`Config::restore_step_bytes`](crate::Config::restore_step_bytes).
     pub(crate) restore_step_bytes: usize,
 }

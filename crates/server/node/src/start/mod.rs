@@ -36,6 +36,7 @@ use crate::doctor::Doctor;
 use crate::federation::Datacenters;
 use crate::leader::{Duty, LeaderState, run_duties};
 use crate::local::Local;
+use crate::local::fair_queue::FairQueue;
 use crate::local::workers::Workers;
 use crate::membership::pool::Pool;
 use crate::node::Node;
@@ -175,6 +176,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         datacenters,
         service_ca: Arc::new(service_ca),
         doctor: Arc::new(doctor),
+        history_scans: FairQueue::new(),
         restore_step_bytes: config.restore_step_bytes,
         local,
         store,

@@ -157,7 +157,8 @@ impl Version {
     fn changes(&self, older: Option<&Self>, read: Reader) -> Vec<String> {
         let is_new = self.action == "created";
         let older = older.filter(|older| !is_new && older.value.is_some());
-        let (new, old) = (self.value.as_ref(), older.and_then(|older| older.value.as_ref()));
+        let new = self.value.as_ref();
+        let old = older.and_then(|older| older.value.as_ref());
         if new.is_none() && self.action != "deleted" {
             let is_write = is_new || matches!(&*self.action, "changed" | "locked" | "unlocked");
             return Vec::from_iter(is_write.then(|| "(the value was not kept)".to_owned()));
