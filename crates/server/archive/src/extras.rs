@@ -1,16 +1,45 @@
 //! What only Quorate has, in an extended header of the tar.
 //!
 //! Such a header is an entry before a file, with records of the form `LENGTH NAME=VALUE\n`. Readers ignore names that they
-//! don't know. The only name so far is `QUORATE.lock-delay`. Its value is the milliseconds for which a key can't be locked
-//! yet, a space, and the key.
+//! don't know.
+//!
+//! | name | value |
+//! |---|---|
+//! | `QUORATE.history` | the history's settings: `true` if old values are kept, the size in bytes, the age in milliseconds, and each excluded prefix in hex; separated by spaces |
+//! | `QUORATE.lock-delay` | the milliseconds for which a key can't be locked yet, a space, and the key |
 
+use quorate_base::hex;
+use quorate_state::history::{self, Settings};
 use quorate_state::{Key, Record};
 
+const HISTORY: &[u8] = b"QUORATE.history";
 const LOCK_DELAY: &[u8] = b"QUORATE.lock-delay";
 
-/// The extended header takes no more records past this size, because Go's reader refuses more than a megabyte. That is room
+/// The extended header takes no more lock delays past this size, because Go's reader refuses more than a megabyte. That is room
 /// for thousands of lock delays, and those that are left out would have ended within a minute.
 pub(crate) const EXTRAS_BYTES_MAX: usize = 512 << 10;
+
+/// Appends the settings of the history. They take 130 KiB at most.
+pub(crate) fn put_history(out: &mut Vec<u8>, settings: &Settings) {
+    let Settings { keeps_values, bytes_max, age_max_ms, excluded } = settings;
+    let excluded = String::from_iter(excluded.iter().map(|prefix| format!(" {}", hex(prefix.as_bytes()))));
+    put(out, HISTORY, format!("{keeps_values} {bytes_max} {age_max_ms}{excluded}").as_bytes());
+}
+
+fn read_history(value: &[u8]) -> Option<Settings> {
+    let mut words = std::str::from_utf8(value).ok()?.split(' ');
+    Some(Settings {
+        keeps_values: words.next()?.parse().ok()?,
+        bytes_max: words.next()?.parse().ok()?,
+        age_max_ms: words.next()?.parse().ok()?,
+        excluded: words.map(read_prefix).collect::<Option<_>>()?,
+    })
+}
+
+fn read_prefix(digits: &str) -> Option<Key> {
+    let bytes = (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok());
+    Some(Key::from(&*bytes.collect::<Option<Vec<u8>>>()?))
+}
 
 /// Appends a key that can't be locked for this long.
 pub(crate) fn put_lock_delay(out: &mut Vec<u8>, key: &Key, left_ms: u64) {
@@ -41,11 +70,15 @@ pub(crate) fn read(mut header: &[u8], records: &mut Vec<Record>) -> Option<()> {
         header = rest;
         let record = record.get(space + 1..)?.strip_suffix(b"\n")?;
         let equals = record.iter().position(|byte| *byte == b'=')?;
-        if &record[..equals] == LOCK_DELAY {
-            let value = &record[equals + 1..];
-            let space = value.iter().position(|byte| *byte == b' ')?;
-            let left_ms = std::str::from_utf8(&value[..space]).ok()?.parse().ok()?;
-            records.push(Record::LockDelay(value[space + 1..].into(), left_ms));
+        let value = &record[equals + 1..];
+        match &record[..equals] {
+            HISTORY => records.push(Record::History(history::Record::Settings(read_history(value)?).into())),
+            LOCK_DELAY => {
+                let space = value.iter().position(|byte| *byte == b' ')?;
+                let left_ms = std::str::from_utf8(&value[..space]).ok()?.parse().ok()?;
+                records.push(Record::LockDelay(value[space + 1..].into(), left_ms));
+            }
+            _ => {}
         }
     }
     Some(())
@@ -71,6 +104,20 @@ mod tests {
         assert_eq!(records, expected.collect::<Vec<_>>());
         assert_eq!(read(b"99 short=\n", &mut Vec::new()), None);
         assert_eq!(read(b"1 ", &mut Vec::new()), None);
+    }
+
+    #[test]
+    fn the_settings_of_the_history_are_read_and_written_as_before() {
+        const FROZEN: &[u8] = b"51 QUORATE.history=true 2000000 90000  20ff0a 612f\n";
+        let excluded = [&b""[..], b" \xff\n", b"a/"].map(Key::from).into();
+        let settings = Settings { keeps_values: true, bytes_max: 2_000_000, age_max_ms: 90_000, excluded };
+        let mut header = Vec::new();
+        put_history(&mut header, &settings);
+        assert_eq!(header.escape_ascii().to_string(), FROZEN.escape_ascii().to_string());
+        let mut records = Vec::new();
+        assert_eq!(read(FROZEN, &mut records), Some(()));
+        assert_eq!(records, [Record::History(history::Record::Settings(settings).into())]);
+        assert_eq!(read(b"24 QUORATE.history=true\n", &mut records), None);
     }
 
     #[test]

@@ -49,10 +49,12 @@ impl Contents {
             self.scratch.clear();
             entry::write(&mut self.scratch, record, state, &self.datacenter);
             self.size += self.scratch.len() as u64;
-            if let Record::LockDelay(key, until_ms) = record
-                && self.extras.len() < EXTRAS_BYTES_MAX
-            {
-                extras::put_lock_delay(&mut self.extras, key, until_ms.saturating_sub(state.clock_ms()));
+            match (record, state.history()) {
+                (Record::Header(_), Some(history)) => extras::put_history(&mut self.extras, history.settings()),
+                (Record::LockDelay(key, until_ms), _) if self.extras.len() < EXTRAS_BYTES_MAX => {
+                    extras::put_lock_delay(&mut self.extras, key, until_ms.saturating_sub(state.clock_ms()));
+                }
+                _ => {}
             }
         }
     }

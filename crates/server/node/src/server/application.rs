@@ -76,7 +76,7 @@ impl Replicated {
         let before = self.store.published();
         if before.restored() != self.state.restored() && keeps_values(&before) && !keeps_values(&self.state) {
             warn!(
-                "the snapshot may be from a different cluster, so old values are no longer kept and nothing can be undone; \
+                "the snapshot doesn't say that old values may be kept, so from now on they aren't, and nothing can be undone; \
                  exclude your secrets and turn them on with quorate operator history set"
             );
         }

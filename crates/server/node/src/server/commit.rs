@@ -3,7 +3,9 @@
 use quorate_consensus::{Command as Proposal, Role};
 use quorate_protocol::codec::NeedsNewerFormat;
 use quorate_protocol::{ProposeError, ReadError, Refusal, codec};
-use quorate_state::{Author, Command, FORMAT_OF_HISTORY, Operation, Refusal as StateRefusal, Response};
+use quorate_state::{
+    Author, Command, FORMAT_OF_HISTORY, Operation, Record, Refusal as StateRefusal, Response, RestoreStep,
+};
 use tokio::time::Instant;
 
 use super::leadership::leader_of;
@@ -79,12 +81,24 @@ impl Server {
                 Err(error) => Ok(Ok(refused(error))),
             };
         }
+        let fitted = self.without_unusable_settings(operation);
+        let operation = fitted.as_deref().unwrap_or(operation);
         match self.commit_in_active_format(author, operation, term, wait).await? {
             Err(lack) if lack.needed > automatic_max && term.is_none() => {
                 Box::pin(self.finalize_and_commit(author, operation, lack, wait)).await
             }
             committed => Ok(committed.map_err(Refusal::from)),
         }
+    }
+
+    /// A step of a restore without the history's settings, if there is no history. They must not finalize an upgrade.
+    fn without_unusable_settings(&self, operation: &Operation) -> Option<Box<Operation>> {
+        let Operation::Restore(RestoreStep::Add { id, number, records }) = operation else { return None };
+        let is_settings = |record: &Record| matches!(record, Record::History(_));
+        (self.store.published().history().is_none() && records.iter().any(is_settings)).then(|| {
+            let records = records.iter().filter(|record| !is_settings(record)).cloned().collect();
+            Operation::Restore(RestoreStep::Add { id: *id, number: *number, records }).into()
+        })
     }
 
     async fn finalize_and_commit(

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use quorate_node::Restore;
 use quorate_protocol::history::{
     HistoryError, HistoryOutcome, HistoryReply, HistoryRequest, Kind, TimelineQuery, UndoReport, UndoRequest,
 };
-use quorate_protocol::{Body, Consistency, FORMAT_AUTOMATIC_MAX, Proposal, Reply};
+use quorate_protocol::{Body, Caller, Consistency, FORMAT_AUTOMATIC_MAX, Proposal, Reply};
 use quorate_state::history::{Conflict, SettingsChange, Undo};
 use quorate_state::{FORMAT_OF_HISTORY, Key, KeyOperation, KeyVerb, Operation};
 use tokio::time::sleep;
@@ -83,6 +84,35 @@ async fn an_upgraded_cluster_keeps_old_values_only_when_asked() {
     assert_eq!((report.is_done, report.steps[0].conflict), (false, Some(Conflict::NoOldValue)));
     ask(&world, turn_on()).await.unwrap();
     assert!(undo(&world, mishap(&world).await).await.is_done);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backup_brings_its_settings_and_finalizes_no_upgrade() {
+    let source = World::start().await;
+    sleep(Duration::from_secs(5)).await;
+    let change = SettingsChange { bytes_max: Some(2 << 20), exclude: vec!["vault/".into()], ..Default::default() };
+    let Ok(HistoryReply::Status(saved)) = ask(&source, HistoryRequest::Configure(change)).await else { panic!() };
+    let Ok(Reply::Archive(mut archive)) = source.serve(CLIENT, Body::Save(Consistency::Default)).await else {
+        panic!()
+    };
+    let mut bytes = Vec::new();
+    while let Some(piece) = archive.pieces.recv().await {
+        bytes.extend_from_slice(&piece);
+    }
+    let settings_after_restore = async |world: World| {
+        let mut restore = Restore::begin(world.node(CLIENT), "", Caller::anonymous(), None).unwrap();
+        restore.feed(&bytes).await.unwrap();
+        assert_eq!(restore.finish().await.unwrap().left_out, [].into());
+        ask(&world, HistoryRequest::Status).await.map(|reply| match reply {
+            HistoryReply::Status(status) => status.settings,
+            other => panic!("{other:?}"),
+        })
+    };
+    assert!(saved.settings.keeps_values);
+    assert_eq!(settings_after_restore(World::start().await).await, Ok(saved.settings));
+    let upgraded = World::start_with(|config, _| config.format_of_new_cluster = FORMAT_AUTOMATIC_MAX).await;
+    sleep(Duration::from_secs(60)).await;
+    assert_eq!(settings_after_restore(upgraded).await, Err(HistoryError::NotActive));
 }
 
 #[tokio::test(start_paused = true)]

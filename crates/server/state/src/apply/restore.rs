@@ -10,7 +10,7 @@ use uuid::Uuid;
 use crate::apply::sessions::LOCK_DELAY_MS_MAX;
 use crate::apply::{FORMAT_OF_BOUNDS, Outcome};
 use crate::effects::Effects;
-use crate::history::Event;
+use crate::history::{self, Event, History};
 use crate::records::StateBuilder;
 use crate::{Header, Index, Key, Record, RestoreStep, State};
 
@@ -59,13 +59,13 @@ impl State {
             match record {
                 // After the restore every answer has at least the restore's index, which is larger than all of these.
                 // And a restore that was in progress when the archive was made is not part of the state.
-                // Neither is the history, which belongs to the cluster.
                 Record::Tombstone(..)
                 | Record::Mark(..)
                 | Record::DocumentsChanged(_)
-                | Record::History(_)
                 | Record::Staging(..)
                 | Record::Staged(_) => {}
+                // Of the history, only the settings are restored. What has happened belongs to the cluster.
+                Record::History(part) if !matches!(*part, history::Record::Settings(_)) => {}
                 record => builder.push(record),
             }
         }
@@ -88,7 +88,6 @@ impl State {
         if saved.index >= INDEX_MAX {
             return Err(format!("restore {id} has index {}, and the limit is {INDEX_MAX}", saved.index));
         }
-        let may_be_foreign = self.may_be_foreign(saved.index);
         let index = effects.index.max(saved.index + 1);
         let clock_ms = self.header.clock_ms;
         restored.header = Header {
@@ -117,7 +116,7 @@ impl State {
             (ca.modify_index, ca.roots_index) = (index, index);
         }
         restored.migration = self.migration.take();
-        restored.history = self.history.take();
+        let saved_history = std::mem::replace(&mut restored.history, self.history.take());
         restored.federate_restored();
         // Clients may still have the addresses that were given out since the archive was made.
         restored.virtual_ips.last = restored.virtual_ips.last.max(self.virtual_ips.last);
@@ -127,10 +126,10 @@ impl State {
         effects.everything();
         effects.index = index;
         effects.note(|| Event::Restored);
-        // Where the data comes from, deleted secrets may have been gone for good, or excluded from the history.
-        if may_be_foreign {
-            self.keep_values(false, effects);
-        }
+        self.configure_history(
+            |own| own.settings_after_restore(saved_history.as_deref().map(History::settings)),
+            effects,
+        );
         Ok(())
     }
 }

@@ -303,7 +303,7 @@ impl What {
         (ENTRY_BYTES + first.len() + second.len() + rest) as u64
     }
 
-    /// The same without its old value; `None` if it has none.
+    /// A copy without the old value; `None` if there is none.
     pub fn without_value(&self) -> Option<Self> {
         match (self, self.event()) {
             (Self::Key(change @ KeyChange { old: Some(_), .. }), _) => {

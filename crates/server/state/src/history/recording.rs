@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::queue::Verdict;
-use super::{Author, Entry, Event, Gap, History, KeyChange, Log, Settings, What};
+use super::{Author, Entry, Event, Gap, History, KeyChange, Log, Settings, SettingsChange, What};
 use crate::{Index, Key};
 
 /// What all entries of one command have in common.
@@ -73,7 +73,7 @@ impl History {
         Event::of_gap(prefix, Gap::Purged)
     }
 
-    /// Replaces the settings, and forgets what the new ones would not have kept. Returns the events to record.
+    /// Replaces the settings, and forgets the keys that they exclude. Returns the events to record.
     pub(crate) fn configure(&mut self, new: Settings) -> Vec<Event> {
         let old = self.settings.clone();
         if *old == new {
@@ -82,16 +82,37 @@ impl History {
         let mut events = Vec::from_iter(new.excluded.difference(&old.excluded).map(|prefix| self.purge(prefix)));
         let included = old.excluded.difference(&new.excluded);
         events.extend(included.map(|prefix| Event::of_gap(prefix, Gap::Excluded)));
-        if old.keeps_values && !new.keeps_values {
-            let without_value = |entry: &Entry| match entry.what.without_value() {
-                Some(what) => Verdict::Replace(Entry { what, ..*entry }),
-                None => Verdict::Keep,
-            };
-            self.logs.iter_mut().for_each(|log| log.revise(without_value));
-        }
         self.settings = Arc::new(new);
         events.push(Event::Configured);
         events
+    }
+
+    /// Forgets all old values.
+    pub(crate) fn forget_values(&mut self) {
+        let without_value = |entry: &Entry| match entry.what.without_value() {
+            Some(what) => Verdict::Replace(Entry { what, ..*entry }),
+            None => Verdict::Keep,
+        };
+        self.logs.iter_mut().for_each(|log| log.revise(without_value));
+    }
+
+    /// The settings after the restore of a snapshot that has these, or none.
+    ///
+    /// Nothing is kept that either side would not have kept: the restored data may have secrets that this cluster never
+    /// saw, and a prefix may have been excluded since the snapshot was saved. Only a new cluster takes the snapshot's
+    /// limits, because lower ones would cut the history short.
+    pub(crate) fn settings_after_restore(&self, saved: Option<&Settings>) -> Settings {
+        let own = self.settings();
+        let is_new = self.newest(Log::Keys).is_none();
+        let merged = saved.map(|saved| SettingsChange {
+            keeps_values: Some(own.keeps_values && saved.keeps_values),
+            bytes_max: is_new.then_some(saved.bytes_max),
+            age_max_ms: is_new.then_some(saved.age_max_ms),
+            exclude: saved.excluded.iter().cloned().collect(),
+            include: Vec::new(),
+        });
+        let merged = merged.and_then(|change| own.changed_by(&change).ok());
+        merged.unwrap_or_else(|| Settings { keeps_values: false, ..own.clone() })
     }
 }
 

@@ -372,18 +372,40 @@ fn keys_that_the_history_lacks_count_only_where_they_may_be() {
 }
 
 #[test]
-fn a_snapshot_of_a_different_cluster_turns_old_values_off() {
-    let keeps_values = |world: &World| world.state.history().unwrap().settings().keeps_values;
-    let mut source = World::new(false);
-    (0..20).for_each(|_| set(&mut source, "d", 1));
-    [Step::Save, Step::Restore].into_iter().for_each(|step| source.take(step));
-    assert!(keeps_values(&source));
+fn a_restore_loses_no_history_and_keeps_nothing_that_either_side_would_not() {
+    let after_restore = |own: SettingsChange, saved: Option<SettingsChange>| {
+        let mut source = World::new(false);
+        set(&mut source, "d", 1);
+        source.apply(configure(saved.clone().unwrap_or_default()));
+        source.take(Step::Save);
+        source.saved.retain(|record| saved.is_some() || !matches!(record, Record::History(_)));
 
-    let mut replacement = World { saved: source.saved, ..World::new(false) };
-    set(&mut replacement, "a", 1);
-    replacement.take(Step::Restore);
-    replacement.apply(Operation::History(history::Operation::KeepValuesIfNew.into()));
-    assert!(!keeps_values(&replacement));
+        // It is in use, and its index is the higher one.
+        let mut world = World { saved: source.saved, ..World::new(false) };
+        (0..20).for_each(|_| set(&mut world, "a", 1));
+        assert_eq!(world.apply(configure(own)), Response::Done);
+        let before = Vec::from_iter(world.state.history().unwrap().newest_first(Log::Keys).cloned());
+        world.take(Step::Restore);
+        let after = Vec::from_iter(world.state.history().unwrap().newest_first(Log::Keys).cloned());
+        assert!(after.ends_with(&before));
+        world.apply(Operation::History(history::Operation::KeepValuesIfNew.into()));
+        world.state.history().unwrap().settings().clone()
+    };
+    let excluding = |prefixes: Vec<String>| SettingsChange {
+        exclude: prefixes.iter().map(|prefix| prefix.as_str().into()).collect(),
+        ..SettingsChange::default()
+    };
+    let shorter = SettingsChange { age_max_ms: Some(60_000), ..excluding(vec!["saved/".into()]) };
+    let merged = after_restore(excluding(vec!["own/".into()]), Some(shorter));
+    assert_eq!((merged.keeps_values, merged.age_max_ms), (true, history::Settings::default().age_max_ms));
+    assert_eq!(merged.excluded, ["own/".into(), "saved/".into()].into());
+
+    let on = SettingsChange::default;
+    let off = || SettingsChange { keeps_values: Some(false), ..on() };
+    let many = |side| excluding((0..40).map(|number| format!("{side}{number}/")).collect());
+    for (own, saved) in [(on(), None), (on(), Some(off())), (off(), Some(on())), (many("x"), Some(many("y")))] {
+        assert!(!after_restore(own.clone(), saved.clone()).keeps_values, "{own:?} and {saved:?}");
+    }
 }
 
 #[test]
