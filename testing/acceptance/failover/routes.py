@@ -65,6 +65,12 @@ class Client:
         return plan, ended
 
 
+def timeline(client: Client) -> str:
+    """What the history says about the cluster."""
+    events = client.agent.get(f"/v1/history/timeline?service={ALIAS}&kind=database&token={MANAGEMENT}")["Events"]
+    return "\n".join(it["Text"] for it in events)
+
+
 def begin_with_acls(stage: Stage) -> list[Client]:
     """Returns clients of a follower, whose rules are write, read and deny. The stage uses the servers' default token."""
     acl = {"enabled": True, "default_policy": "allow", "tokens": {"initial_management": MANAGEMENT, "default": MANAGEMENT}}
@@ -115,6 +121,7 @@ def planned_changes(stage: Stage, primary: Database, first: Database, second: Da
 
     second.run("STOP SLAVE")
     assert reader.finding("NotReplicating")["Server"] == second.key
+    wait(lambda: reader.finding("NotReplicating")["Since"] == reader.finding("NotReplicating")["Since"], "it has its time")
     assert "plan has changed" in operator.expect(409, "POST", "move", plan=confirmed, **move)
     assert "does not replicate" in reader.get("takeover", cluster=ALIAS, successor=second)["Refusal"]
     second.run("START SLAVE")
@@ -136,6 +143,7 @@ def planned_changes(stage: Stage, primary: Database, first: Database, second: Da
     plan, taken = operator.carry_out("takeover", cluster=ALIAS)
     assert taken["State"] == "succeeded", taken
     assert reader.get(f"recovery/{taken['Recovery']}")["RequestedBy"] == f"token {operator.accessor}"
+    assert re.search(f"planned takeover from .* has begun, requested by token {operator.accessor}", timeline(reader))
     audit = stage.api("GET", "audit")
     assert {it["AuditType"] for it in audit if operator.accessor in str(it)} == {"relocate", "graceful-takeover"}, audit
     stage.count(next(it for it in stage.databases if it.key == plan["Successor"]), may_lose=False)
@@ -150,6 +158,7 @@ def votes_and_acknowledgements(stage: Stage, old: Database, *_: Database) -> Non
 
     new = stage.kill(old)
     number = reader.finding("Unacknowledged")["Recovery"]
+    assert f"recovery from DeadMaster on {old.key} has begun" in timeline(reader)
     recovery = reader.get("recoveries", cluster=ALIAS)[0]
     assert recovery.keys() == RECOVERY.keys() and [recovery["ID"], recovery["Successor"]] == [number, new.key], recovery
     assert sorted(it["Observer"] for it in recovery["Votes"]) == [node.name for node in stage.nodes], recovery

@@ -64,7 +64,8 @@ def stalls(server: Node) -> Checks:
     report(server, session, "two", {"/b": 3})
     yield "a slow caller", look(), ["stalled", "cause", "none", "none", "alive"]
     report(server, session, "one", {"/": 3, "/a": 0})
-    yield "list", server.ask("grids"), [{"Name": "logs", "Version": 1, "Hosts": 2, "State": "in place", "Problem": ""}]
+    row = {"Name": "logs", "Version": 1, "Hosts": 2, "State": "in place", "Problem": "", "Since": None}
+    yield "list", server.ask("grids"), [row]
     grid = server.ask("grid/logs")
     yield "edges", grid["Edges"], [{"From": "/", "To": "/a"}, {"From": "/", "To": "/b"}]
     yield "counters", [grid["Subsystems"][2][it] for it in ["Host", "Signals", "PerSecond", "Queue"]], ["two", 900, 10, 3]

@@ -4,8 +4,9 @@ import contextlib
 import os
 import pathlib
 import shutil
+import time
 
-from cluster import ROOT, SECONDS_MAX
+from cluster import ROOT, SECONDS_MAX, eventually
 from playwright.sync_api import expect, sync_playwright
 
 DESKTOP, PHONE = {"width": 1280, "height": 760}, {"width": 375, "height": 760}
@@ -69,6 +70,21 @@ class Tab:
 
     def row(self, text):
         return self.main.locator("tbody tr, .list > li", has_text=text)
+
+    def keeps_the_time_of(self, problem):
+        """The home page says since when a problem exists, and not just since it was loaded."""
+
+        def since():
+            self.load("")
+            return self.row(problem).first.locator(".since").inner_text()
+
+        def is_older_than_the_page():
+            first, began = since(), time.monotonic()
+            # Times are shown in whole seconds.
+            eventually(lambda: time.monotonic() > began + 1)
+            return "since" in first and since() == first
+
+        eventually(is_older_than_the_page)
 
     def click(self, name, within=None):
         (within or self.main).get_by_role("button", name=name, exact=True).click()

@@ -1,14 +1,18 @@
 """The timeline, versions, undo, and what shows the last hour."""
 
 import re
+import subprocess
 
+from cluster import Agent, eventually
 from playwright.sync_api import expect
+from server import QUORATE_BIN
+from tab import Tab
 from test_keys import put, shell, tree
 
 
-def register(shop, status, output=""):
+def register(shop, status, output="", node="shop-7"):
     check = {"CheckID": "up", "Name": "Till is up", "ServiceID": "till", "Status": status, "Output": output}
-    shop.api("catalog/register", {"Node": "shop-7", "Address": "10.9.0.7", "Service": {"Service": "till"}, "Check": check})
+    shop.api("catalog/register", {"Node": node, "Address": "10.9.0.7", "Service": {"Service": "till"}, "Check": check})
 
 
 def test_a_deletion_is_undone_from_the_timeline(tab, shop):
@@ -29,6 +33,18 @@ def test_a_deletion_is_undone_from_the_timeline(tab, shop):
     assert tree(shop, "oops/") == before | {"c": (b"written since", 0)}
     tab.click("Undo", deletion)
     tab.asks("This can't be taken back: it has changed since.")
+
+
+def test_an_undo_that_does_less_than_its_plan_says_so(tab, shop):
+    put(shop, {"less/a": b"1", "less/b": b"2", "less/c": b"3"})
+    shell(shop, f"CONSUL_HTTP_ADDR={shop.address} quorate kv delete -recurse less/")
+    put(shop, {"less/c": b"before the plan"})
+    tab.open("timeline?prefix=less/")
+    tab.click("Undo", tab.row('3 keys under "less/" deleted'))
+    tab.asks("recreate less/b")
+    put(shop, {"less/b": b"after the plan"})
+    tab.page.get_by_role("dialog").get_by_role("button", name="Undo").click()
+    tab.asks("1 key was taken back instead of 2")
 
 
 def test_a_version_of_a_key_is_restored(tab, shop):
@@ -66,6 +82,31 @@ def test_a_flapping_check_shows_everywhere(tab, shop):
         expect(tab.row("Till is up")).to_have_text(re.compile("5 changes in .*<i>no paper</i>", re.DOTALL))
     finally:
         shop.api("catalog/deregister", {"Node": "shop-7"})
+
+
+def test_times_follow_the_last_instance_and_a_restore(browser, tmp_path):
+    with (
+        Agent(tmp_path, "lone", "-server", "-bootstrap-expect=1") as agent,
+        Tab(browser, f"http://{agent.address}", "/ui/dc1/") as tab,
+    ):
+
+        def snapshot(verb):
+            subprocess.run([QUORATE_BIN, "snapshot", verb, f"-http-addr={agent.address}", tmp_path / "a.snap"], check=True)
+
+        eventually(lambda: agent.api("history/timeline"))
+        register(agent, "critical", node="a")
+        for status in ["passing", "critical"] * 3:
+            register(agent, status, node="b")
+        tab.load("")
+        expect(tab.row("Every instance of till")).to_contain_text("after 5 changes")
+        snapshot("save")
+        for node in "ab":
+            register(agent, "passing", node=node)
+        snapshot("restore")
+        expect(tab.row("Every instance of till")).to_contain_text("since before")
+        register(agent, "warning", node="A")
+        register(agent, "passing", node="B")
+        expect(tab.row("of till is degraded").locator(".since")).to_have_text(re.compile("^since (?!before)"))
 
 
 def test_the_servers_have_plots(tab):

@@ -26,7 +26,7 @@ def test_descriptor_is_applied_and_a_lost_host_marked(tab, shop):
     expect(tab.main.locator(".vertex.critical").first).to_contain_text("placed on c")
     expect(tab.main.get_by_role("group", name="/", exact=True)).to_contain_text("blocked")
     tab.open("")
-    tab.sees("Grid logs is")
+    tab.keeps_the_time_of("Grid logs is")
 
 
 def test_a_stuck_grid_shows_its_signal(tab, shop):
@@ -38,7 +38,7 @@ def test_a_stuck_grid_shows_its_signal(tab, shop):
     status = {"name": "a", "node": "a", "build": "0" * 16, "subsystems": {"/": "running"}, "troubles": troubles}
     shop.api(f"kv/quorate-grid/odd/hosts/a/{session}?acquire={session}", status)
     tab.open("")
-    tab.sees("Grid odd is stuck")
+    expect(tab.row("Grid odd is stuck")).to_contain_text("seen since")
     tab.open("grids/odd")
     tab.sees("a panic; the signal is <img src=x>")
     tab.sees("2 were set aside")
@@ -77,6 +77,7 @@ def test_malformed_summaries_break_nothing(tab, shop):
     shop.api("kv/quorate-actor/odd/view", {"members": [None, 7, {"id": "a", "node": {"type": "img"}}], "evicted": 1})
     tab.open("")
     tab.sees("Actor cluster oddNo member is reporting")
+    tab.keeps_the_time_of("Actor cluster odd")
     shop.agent.register("app-7", "odd")
     tab.lacks("Actor cluster odd")
     held = f"acquire={shop.api('session/create', {})['ID']}"

@@ -51,6 +51,7 @@ def test_read_replicas_and_zones_are_shown(browser, tmp_path):
         tab.open("")
         replica.kill()
         tab.sees("warningServer reader does not answer")
+        expect(tab.row("Server reader does not answer").locator(".since")).to_have_text(re.compile("^since "))
         tab.sees("Writes stop if zone a fails")
         tab.lacks("Writes stop if one more server fails")
 
@@ -65,6 +66,7 @@ def test_home_page_shows_what_the_doctor_finds(browser, tmp_path):
         backup, note = agent.api("operator/doctor")["Findings"]
         tab.load("")
         tab.sees("1 problem")
+        tab.keeps_the_time_of(backup["Message"])
         tab.sees(f"warning{backup['Message']}{backup['Remedy'].replace('`', '')}")
         expect(tab.row(backup["Message"]).locator("code").first).to_have_text("quorate snapshot save FILE")
         tab.sees(f"Notes{name} is the only voter")
@@ -98,6 +100,6 @@ def test_other_datacenter_is_used_and_its_loss_reported(tab, shop):
     shop.west.kill()
     tab.sees("No answer from west")
     tab.open("")
-    tab.sees("Datacenter west: down")
+    tab.keeps_the_time_of("Datacenter west: down")
     shop.west.launch()
     eventually(lambda: shop.api("kv/only-west?dc=west"))

@@ -39,6 +39,7 @@ mod observations;
 mod outage;
 mod picture;
 mod policy;
+mod problems;
 mod reaction;
 mod rebuild;
 mod recovery;
@@ -61,6 +62,7 @@ pub use observations::{Observations, ObserverId, Opinion, Probed, RecordedVote, 
 pub use outage::outage;
 pub use picture::{Hearing, Picture};
 pub use policy::{ClusterFilter, Loss, Policy, Reach};
+pub use problems::{Onsets, Problem, Severity, problems};
 pub use reaction::{Hindrance, Request, forecast, hindrance, react, requested};
 pub use rebuild::{RebuildPlan, Surplus, due_rebuilds, plan_rebuild};
 pub use recovery::{Acknowledgement, Fate, HookKind, Kind, Member, Recovery};

@@ -156,11 +156,18 @@ interface RaftCluster {
 
 /** What `quorate doctor` says. Remedies have commands and settings in backticks. */
 interface Diagnosis {
-  Findings: { Code: string; Severity: "critical" | "warning" | "note"; Message: string; Remedy: string }[];
+  Findings: {
+    Code: string;
+    Severity: "critical" | "warning" | "note";
+    Nodes: string[];
+    Message: string;
+    Remedy: string;
+    Since: string | null;
+  }[];
 }
 
 type Replication = { Kind: string; Prefix: string; Source: string; LagSeconds: number; Error: string };
-type Federation = { Primary: string; Successor: string; Datacenters: Datacenter[] };
+type Federation = { Primary: string; Successor: string; Datacenters: Datacenter[]; DownSince: Record<string, string> };
 
 interface Datacenter {
   Name: string;
@@ -199,7 +206,7 @@ interface AclExplanation {
   Rules: { Rule: string; Policy: string; PolicyID: string; Role: string; Decides: boolean }[];
 }
 
-type Finding = { Severity: Level; Server: string | null; Text: string; Recovery: number | null };
+type Finding = { Severity: Level; Server: string | null; Text: string; Recovery: number | null; Since: string };
 type Failover = { Enabled: boolean; RecoveriesDisabled: boolean; Clusters: DatabaseSummary[] };
 
 interface DatabaseSummary {
@@ -253,7 +260,14 @@ interface Recovery extends Progress {
   Acknowledgement: { By: string; Comment: string } | null;
 }
 
-type GridSummary = { Name: string; Version: number | null; Hosts: number; State: string; Problem: string };
+type GridSummary = {
+  Name: string;
+  Version: number | null;
+  Hosts: number;
+  State: string;
+  Problem: string;
+  Since: string | null;
+};
 
 interface Grid {
   Name: string;
@@ -290,7 +304,7 @@ interface Subsystem {
 }
 
 type Horizon = { Index: number; Time: string };
-type Timeline = { Events: TimelineEvent[]; Next: number | null; Horizon: Horizon };
+type Timeline = { Events: TimelineEvent[]; Next: number | null; Horizon: Horizon; Restored: Horizon | null };
 
 interface TimelineEvent {
   Index: number;

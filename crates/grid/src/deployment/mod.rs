@@ -37,6 +37,8 @@ pub use self::legacy::Descriptor;
 pub use self::overview::Overview;
 pub use self::plan::{Plan, PlanError, Rollout, StateChange, SubsystemChange};
 pub use self::policy::{OnDivergence, OnPoison};
+#[cfg(feature = "consul")]
+pub(crate) use self::status::Steady;
 pub use self::status::{Load, Phase, Refusal, Status};
 pub use self::subsystems::{Stall, Subsystem};
 pub use self::text::ParseError;

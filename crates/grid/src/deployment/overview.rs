@@ -42,6 +42,9 @@ pub struct Overview {
     pub troubles: Vec<Trouble>,
     /// The watermarks and the source lags that those hosts report.
     pub gauges: Gauges,
+    /// Since when the same hosts have reported the same, apart from figures, in milliseconds since the Unix epoch. What
+    /// is [pending](Self::pending) is at least that old. `None` if there is no host, or one doesn't say.
+    pub steady_since_ms: Option<u64>,
 }
 
 impl Overview {
@@ -60,6 +63,10 @@ impl Overview {
         troubles.sort_by_key(|it| (!it.is_stuck, it.kind));
         let mut gauges = Gauges::default();
         by_node.values_mut().for_each(|report| gauges.join(std::mem::take(&mut report.gauges)));
+        // The store may learn before the hosts that one of them has gone.
+        let since_ms = |report: &Report<_>| report.steady.filter(|it| it.hosts == by_node.len()).map(|it| it.since_ms);
+        let all_since_ms: Option<Vec<u64>> = by_node.values().map(since_ms).collect();
+        let steady_since_ms = all_since_ms.filter(|_| unreadable.is_empty()).into_iter().flatten().max();
         let mut hosts = Vec::from_iter(by_node.into_values().map(|report| report.status));
         hosts.sort_by(|one, other| one.name.cmp(&other.name));
         let parse = |text| {
@@ -70,7 +77,7 @@ impl Overview {
         let stored = text.map(parse);
         let written = stored.clone().map(|stored| stored.map(Into::into));
         #[allow(deprecated, reason = "programs read `written`")]
-        Self { index: index.unwrap_or(0), stored, written, hosts, unreadable, troubles, gauges }
+        Self { index: index.unwrap_or(0), stored, written, hosts, unreadable, troubles, gauges, steady_since_ms }
     }
 
     /// Whether the store has neither a descriptor nor a status.

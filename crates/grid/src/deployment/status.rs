@@ -50,6 +50,17 @@ pub(super) struct Report<S> {
     pub(super) troubles: Vec<Trouble>,
     #[serde(default, skip_serializing_if = "Gauges::is_empty")]
     pub(super) gauges: Gauges,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) steady: Option<Steady>,
+}
+
+/// Since when a host has reported the same, apart from figures.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Steady {
+    /// In milliseconds since the Unix epoch.
+    pub(crate) since_ms: u64,
+    /// How many hosts it has known in that time.
+    pub(crate) hosts: usize,
 }
 
 /// Why a host has not applied the descriptor in the key.
@@ -138,7 +149,11 @@ impl Status {
     /// Like [`into_json_with`](Self::into_json_with), with the host's [gauges](super::Overview::gauges) too. In a status
     /// that is too large, they are left out after the counters.
     pub fn into_report(self, troubles: &[Trouble], gauges: Gauges) -> Vec<u8> {
-        let mut report = Report { status: self, troubles: troubles.to_vec(), gauges };
+        self.into_report_since(troubles, gauges, None)
+    }
+
+    pub(crate) fn into_report_since(self, troubles: &[Trouble], gauges: Gauges, steady: Option<Steady>) -> Vec<u8> {
+        let mut report = Report { status: self, troubles: troubles.to_vec(), gauges, steady };
         let json = |report: &Report<Self>| serde_json::to_vec(report).expect("a status is plain data");
         let cuts: [fn(&mut Report<Self>); 6] = [
             |it| it.status.counters.contacts.clear(),

@@ -19,6 +19,7 @@ use tracing::{error, info, warn};
 
 use super::host::{Host, HostBuilder, HostError};
 use super::messages;
+use super::steadiness::Steadiness;
 use crate::Descriptor;
 use crate::deployment::{Keys, Phase, Refusal, Status};
 use crate::picture::Counters;
@@ -168,12 +169,14 @@ impl Link<'_> {
     async fn report(&self, followed: watch::Receiver<Followed>) -> Infallible {
         let mut session = None;
         let mut trouble = Trouble::default();
+        let mut steadiness = Steadiness::default();
         let mut earlier = (Counters::default(), Instant::now());
         loop {
             let counters = self.host.counters().with_rates(&earlier.0, earlier.1.elapsed());
             earlier = (counters.clone(), Instant::now());
             let status = self.status(&followed.borrow(), counters);
-            trouble.note("publish the status", within(REQUEST_TIMEOUT, self.publish(&mut session, status)).await);
+            let published = within(REQUEST_TIMEOUT, self.publish(&mut session, &mut steadiness, status)).await;
+            trouble.note("publish the status", published);
             sleep(PAUSE).await;
         }
     }
@@ -200,11 +203,18 @@ impl Link<'_> {
         }
     }
 
-    async fn publish(&self, session: &mut Option<Session>, status: Status) -> Result<(), Error> {
+    async fn publish(
+        &self,
+        session: &mut Option<Session>,
+        steadiness: &mut Steadiness,
+        status: Status,
+    ) -> Result<(), Error> {
         let session = self.renew(session).await?;
         let troubles = self.host.registration.borrow().troubles.clone();
         let key = self.keys.host(&status.name, &session);
-        let value = status.into_report(&troubles, self.host.gauges());
+        let gauges = self.host.gauges();
+        let steady = steadiness.note(&status, &troubles, &gauges, self.host.membership.view().members.len());
+        let value = status.into_report_since(&troubles, gauges, Some(steady));
         let stored = self.client.kv_get(&key, &Query::default()).await?.value.filter(|it| it.session == session);
         // First, so that any client that sees the host can draw it.
         if stored.is_none() {

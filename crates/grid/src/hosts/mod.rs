@@ -112,6 +112,8 @@ mod retry;
 mod sabotage;
 mod samples;
 mod snapshots;
+#[cfg(feature = "consul")]
+mod steadiness;
 mod transfer;
 mod troubles;
 mod worker;

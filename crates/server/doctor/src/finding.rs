@@ -7,6 +7,9 @@ use crate::text::shortened;
 /// The longest message or remedy, in characters. Parts of them come from other nodes.
 const TEXT_CHARS_MAX: usize = 2_000;
 
+/// After a longer pause between two examinations, a finding may well have gone and come back.
+const PAUSE_MS_MAX: u64 = 10 * 60_000;
+
 /// One thing that is wrong or risky.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
@@ -20,6 +23,8 @@ pub struct Finding {
     pub message: String,
     /// What to do about it. Commands and settings are in backticks.
     pub remedy: String,
+    /// Since when every examination by this agent has found it, in milliseconds since the Unix epoch.
+    pub since_ms: Option<u64>,
 }
 
 impl Finding {
@@ -30,6 +35,7 @@ impl Finding {
             nodes: nodes.iter().map(|node| node.name.clone()).collect(),
             message: shortened(message.as_ref(), TEXT_CHARS_MAX),
             remedy: shortened(remedy.as_ref(), TEXT_CHARS_MAX),
+            since_ms: None,
         }
     }
 
@@ -52,4 +58,16 @@ pub struct Diagnosis {
     pub examined: Vec<String>,
     /// What was found, worst first.
     pub findings: Vec<Finding>,
+}
+
+impl Diagnosis {
+    /// Says since when each finding exists, given the agent's previous examination.
+    pub fn date_findings(&mut self, previous: Option<&Self>) {
+        let recent = previous.filter(|it| self.examined_at_ms.abs_diff(it.examined_at_ms) <= PAUSE_MS_MAX);
+        let previous = recent.map_or(&[][..], |it| &it.findings);
+        for finding in &mut self.findings {
+            let same = previous.iter().find(|it| it.code == finding.code && it.nodes == finding.nodes);
+            finding.since_ms = same.and_then(|it| it.since_ms).or(Some(self.examined_at_ms));
+        }
+    }
 }

@@ -85,6 +85,8 @@ pub struct LinkStatus {
     pub servers: usize,
     /// The shortest recent round trip; `None` if it has never answered.
     pub round_trip: Option<Duration>,
+    /// Unless it is up: when it last was, or else when the server learned of it. In milliseconds since the Unix epoch.
+    pub down_since_ms: Option<u64>,
 }
 
 /// Whether a datacenter answers.

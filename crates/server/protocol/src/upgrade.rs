@@ -26,6 +26,7 @@ const NEEDED_FOR: [&str; FORMAT_NEWEST as usize - 1] = [
     "nothing: the doctor examines each server that reads it",
     "virtual IPs, transparent proxies",
     "history and undo",
+    "some of the times in the web UI of client agents",
 ];
 
 /// The newest format up to this one that is worth activating. Those of the change feed and the doctor only add

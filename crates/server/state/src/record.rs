@@ -63,7 +63,7 @@ pub enum Record {
     VirtualIp(Arc<VirtualIp>),
     /// The virtual IP that was given out last, as an offset in their network.
     LastVirtualIp(u32),
-    /// A piece of the history. It belongs to the cluster, so archives don't have it. Exists since format 16.
+    /// A piece of the history. Archives have only its settings. Exists since format 16.
     History(Box<crate::history::Record>),
 }
 
@@ -90,7 +90,7 @@ pub type Format = u8;
 pub const FORMAT_FIRST: Format = 1;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 16;
+pub const FORMAT_NEWEST: Format = 17;
 
 /// The first format in which changes are recorded.
 pub const FORMAT_OF_HISTORY: Format = 16;

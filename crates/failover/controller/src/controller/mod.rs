@@ -16,8 +16,8 @@ use quorate_base::panics::OrAbort as _;
 use quorate_node::Handle;
 use quorate_state::Index;
 use quorate_topology::{
-    Action, ClusterId, Code, Databases, Instance, InstanceKey, Observations, ObserverId, Picture, Policy, Probed,
-    Refused, Registry, Sighting, Target,
+    Action, ClusterId, Code, Databases, Instance, InstanceKey, Observations, ObserverId, Onsets, Picture, Policy,
+    Probed, Refused, Registry, Sighting, Target,
 };
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
@@ -79,6 +79,7 @@ struct Memory {
     findings: BTreeMap<InstanceKey, Code>,
     /// The clusters that take no writes.
     outages: BTreeSet<ClusterId>,
+    onsets: Arc<Onsets>,
     changelog: VecDeque<(u64, InstanceKey, Option<Code>)>,
 }
 
@@ -117,6 +118,11 @@ impl Controller {
     /// The observers that have reported lately.
     pub fn observers(&self) -> Vec<ObserverId> {
         self.memory().observations.fresh_observers(self.now_ms())
+    }
+
+    /// When each current problem was first seen in this term.
+    pub fn onsets(&self) -> Arc<Onsets> {
+        self.memory().onsets.clone()
     }
 
     /// The latest changes of findings in this term, oldest first, with their times.

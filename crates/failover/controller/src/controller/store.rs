@@ -10,7 +10,7 @@ use quorate_node::{Handle, View};
 use quorate_protocol::{Caller, Consistency, Proposal, calls};
 use quorate_state::history::Event;
 use quorate_state::{DocumentChange, Index, Operation, Response, State, TxnOperation};
-use quorate_topology::{ClusterId, Recovery, Refused, Registry};
+use quorate_topology::{ClusterId, Kind, Recovery, Refused, Registry};
 use tokio::sync::{Mutex, Notify, OwnedMutexGuard, oneshot, watch};
 use tokio::time::Instant;
 use tracing::warn;
@@ -165,13 +165,27 @@ fn events(old: &Registry, new: &Registry) -> Vec<Event> {
     let had_ended = BTreeMap::from_iter(old.recoveries().map(|recovery| (recovery.id, recovery.ended_ms.is_some())));
     let event = |recovery: &Recovery| {
         let text = match (had_ended.get(&recovery.id), recovery.ended_ms) {
-            (None, None) => format!("{} has begun for {}", recovery.cause, recovery.failed),
+            (None, None) => beginning(recovery),
             (None | Some(false), Some(_)) => recovery.outcome(),
             (Some(true), _) | (Some(false), None) => return None,
         };
         Some(Event::Recovery { cluster: recovery.alias.clone(), text })
     };
     new.recoveries().filter_map(event).collect()
+}
+
+/// The cause of a recovery that somebody asked for is only what its hooks are told.
+fn beginning(Recovery { kind, cause, failed, requested_by, .. }: &Recovery) -> String {
+    let what = match kind {
+        Kind::Detection => format!("detection of {cause} on {failed}"),
+        Kind::Failover | Kind::Rehome => format!("recovery from {cause} on {failed}"),
+        Kind::Forced => format!("forced failover of {failed}"),
+        Kind::Takeover => format!("planned takeover from {failed}"),
+    };
+    match requested_by.as_deref() {
+        None | Some("") => format!("{what} has begun"),
+        Some(who) => format!("{what} has begun, requested by {who}"),
+    }
 }
 
 async fn view(node: &Handle, consistency: Consistency) -> Result<View, Error> {

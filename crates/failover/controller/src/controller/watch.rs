@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
-use quorate_topology::{Finding, Hindrance, Picture, Registry, Verdict, analyse, assign, hindrance, outage, upkeep};
+use quorate_topology::{
+    Finding, Hindrance, Picture, Registry, Verdict, analyse, assign, hindrance, outage, problems, upkeep,
+};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
 
@@ -50,6 +52,7 @@ impl Controller {
         findings.iter().filter(|it| it.remedy.is_some()).for_each(|finding| self.react_to(finding, picture));
         self.start_chores(upkeep(picture, &findings, self.policy()), picture);
         self.start_due_rebuilds(picture);
+        self.note_onsets(&findings, picture);
         let is_troubled = |it: &Finding| it.counts.connected > 0 && picture.verdict(&it.key) != Verdict::Fine;
         if findings.iter().any(is_troubled) { ALERT_PAUSE } else { CALM_PAUSE }
     }
@@ -103,6 +106,12 @@ impl Controller {
         }
         self.metrics().outages.set(new.len() as f64);
         self.memory().outages = new;
+    }
+
+    fn note_onsets(&self, findings: &[Finding], picture: &Picture) {
+        let problems = problems(findings, picture, self.policy()).map(|(_, problem)| problem);
+        let onsets = self.onsets().after(problems, picture.now_ms);
+        self.memory().onsets = onsets.into();
     }
 
     async fn keep_following(&self) {

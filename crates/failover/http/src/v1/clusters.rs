@@ -2,7 +2,7 @@
 
 use quorate_failover::may_move;
 use quorate_topology::{
-    Channel, Cluster, Hold, InstanceKey, Picture, Policy, Server, Standing, Thread, Verdict, forecast,
+    Channel, Cluster, Hold, InstanceKey, Onsets, Picture, Policy, Server, Standing, Thread, Verdict, forecast,
 };
 use serde_json::{Value, json};
 
@@ -18,8 +18,8 @@ pub(super) fn not_enabled() -> Value {
     json!({ "Enabled": false, "RecoveriesDisabled": false, "Clusters": [] })
 }
 
-pub(super) fn list(picture: &Picture, policy: &Policy) -> Value {
-    let health = survey(picture, policy);
+pub(super) fn list(picture: &Picture, policy: &Policy, onsets: &Onsets) -> Value {
+    let health = survey(picture, policy, onsets);
     let mut clusters: Vec<_> = picture.registry.clusters().map(|cluster| (cluster, &health[&cluster.id])).collect();
     clusters
         .sort_by_key(|(cluster, health)| (status(&cluster.primary, health.problems.first(), picture), &cluster.alias));
@@ -30,8 +30,8 @@ pub(super) fn list(picture: &Picture, policy: &Policy) -> Value {
     })
 }
 
-pub(super) fn one(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Value {
-    let health = &survey(picture, policy)[&cluster.id];
+pub(super) fn one(cluster: &Cluster, picture: &Picture, policy: &Policy, onsets: &Onsets) -> Value {
+    let health = &survey(picture, policy, onsets)[&cluster.id];
     let successor = forecast(cluster, picture, policy);
     let all: Vec<_> = picture.registry.servers_of(cluster.id).collect();
     let servers = all.iter().map(|&(key, record)| {

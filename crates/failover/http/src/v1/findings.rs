@@ -1,13 +1,12 @@
-//! All that is wrong with each cluster, as sentences with a severity.
+//! The problems of each cluster, as the API shows them.
 
 use std::collections::BTreeMap;
 
-use quorate_topology::{
-    ClusterId, Code, Finding, Hindrance, InstanceKey, Picture, Policy, Standing, Thread, analyse, hindrance, outage,
-};
+use quorate_api::acl::Time;
+use quorate_topology::{ClusterId, InstanceKey, Onsets, Picture, Policy, Recovery, Severity, analyse, problems};
 use serde::Serialize;
 
-use super::recoveries::needs_acknowledgement;
+use super::recoveries::{needs_acknowledgement, time};
 
 /// Worse ones come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -28,11 +27,28 @@ pub(super) struct Problem {
     pub(super) server: InstanceKey,
     recovery: Option<u64>,
     text: String,
+    since: Time,
 }
 
 impl Problem {
-    fn new(severity: Status, code: &'static str, server: &InstanceKey, text: impl Into<String>) -> Self {
-        Self { severity, code, server: server.clone(), recovery: None, text: text.into() }
+    fn of(problem: quorate_topology::Problem, since_ms: u64) -> Self {
+        let quorate_topology::Problem { severity, code, server, recovery, text } = problem;
+        let severity = match severity {
+            Severity::Critical => Status::Critical,
+            Severity::Warning => Status::Warning,
+        };
+        Self { severity, code, server, recovery, text, since: time(since_ms) }
+    }
+
+    fn unacknowledged(recovery: &Recovery) -> Self {
+        Self {
+            severity: Status::Warning,
+            code: "Unacknowledged",
+            server: recovery.failed.clone(),
+            recovery: Some(recovery.id),
+            text: format!("Recovery {} replaced {}, and has not been acknowledged", recovery.id, recovery.failed),
+            since: time(recovery.ended_ms.unwrap_or(recovery.started_ms)),
+        }
     }
 }
 
@@ -47,79 +63,24 @@ pub(super) struct Health {
 }
 
 /// The state of every cluster.
-pub(super) fn survey(picture: &Picture, policy: &Policy) -> BTreeMap<ClusterId, Health> {
-    let mut all: BTreeMap<ClusterId, Health> = BTreeMap::new();
-    for cluster in picture.registry.clusters() {
-        let text = outage(cluster, picture, policy).map(|reason| format!("The cluster takes no writes: {reason}"));
-        let problem = text.map(|text| Problem::new(Status::Critical, "NoWrites", &cluster.primary, text));
-        all.entry(cluster.id).or_default().problems.extend(problem);
+pub(super) fn survey(picture: &Picture, policy: &Policy, onsets: &Onsets) -> BTreeMap<ClusterId, Health> {
+    let mut all = BTreeMap::from_iter(picture.registry.clusters().map(|cluster| (cluster.id, Health::default())));
+    for (cluster, problem) in problems(&analyse(picture, policy), picture, policy) {
+        let Some(health) = all.get_mut(&cluster) else { continue };
+        let since_ms = onsets.of(&problem).unwrap_or(picture.now_ms);
+        health.problems.push(Problem::of(problem, since_ms));
     }
-    for finding in analyse(picture, policy) {
-        let problems = &mut all.entry(finding.cluster).or_default().problems;
-        problems.extend(of_analysis(&finding, picture).chain(blocked(&finding, picture, policy)));
-    }
-    for (key, server) in picture.registry.servers() {
+    for (_, server) in picture.registry.servers() {
         let Some(health) = server.cluster.and_then(|id| all.get_mut(&id)) else { continue };
         health.servers += 1;
-        health.problems.extend(of_replica(key, picture, policy).filter(|_| server.maintenance.is_none()));
     }
     for recovery in picture.registry.recoveries().rev().filter(|it| needs_acknowledgement(it)) {
         let Some(health) = all.get_mut(&recovery.cluster) else { continue };
         if health.unacknowledged.is_empty() {
-            let text = format!("Recovery {} replaced {}, and has not been acknowledged", recovery.id, recovery.failed);
-            let problem = Problem::new(Status::Warning, "Unacknowledged", &recovery.failed, text);
-            health.problems.push(Problem { recovery: Some(recovery.id), ..problem });
+            health.problems.push(Problem::unacknowledged(recovery));
         }
         health.unacknowledged.push(recovery.id);
     }
     all.values_mut().for_each(|health| health.problems.sort_by_key(|problem| problem.severity));
     all
-}
-
-fn of_analysis(finding: &Finding, picture: &Picture) -> impl Iterator<Item = Problem> {
-    use Code::{
-        DeadPrimaryAndReplicas, DeadPrimaryWithoutReplicas, FullPrimary, HungPrimary, SemiSyncLocked, Unfenced,
-    };
-    let severity = match finding.code {
-        Some(
-            DeadPrimaryAndReplicas | DeadPrimaryWithoutReplicas | HungPrimary | FullPrimary | SemiSyncLocked | Unfenced,
-        ) => Status::Critical,
-        _ if finding.remedy.is_some() => Status::Critical,
-        _ => Status::Warning,
-    };
-    let text = |code: Code| match (code, picture.registry.server(&finding.key).map(|it| &it.standing)) {
-        (Code::DeadReplica, Some(Standing::Deposed)) => "A former primary is down",
-        _ => code.description(),
-    };
-    let main = finding.code.map(|code| Problem::new(severity, code.name(), &finding.key, text(code)));
-    let warnings = finding.warnings.iter().filter(|it| finding.code.map(Code::name) != Some(it.name()));
-    main.into_iter().chain(warnings.map(|it| Problem::new(Status::Warning, it.name(), &finding.key, it.description())))
-}
-
-fn blocked(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<Problem> {
-    let hindrance = hindrance(finding, picture, policy)?;
-    let recovery = match hindrance {
-        Hindrance::Busy(_) => return None,
-        Hindrance::Blocked(id) | Hindrance::Failed(id) => Some(id),
-        Hindrance::Disabled | Hindrance::NotSelected | Hindrance::Downtime | Hindrance::Rival(_) => None,
-        Hindrance::Unseen | Hindrance::Delayed(_) => None,
-    };
-    let text = format!("Recovery is blocked: {hindrance}");
-    Some(Problem { recovery, ..Problem::new(Status::Critical, "RecoveryBlocked", &finding.key, text) })
-}
-
-/// The analysis looks for what calls for a failover, and so ignores a single replica that is behind.
-fn of_replica(key: &InstanceKey, picture: &Picture, policy: &Policy) -> Option<Problem> {
-    let instance = picture.current(key)?;
-    let Some(broken) = instance.channels.iter().find(|it| [it.receiver, it.applier] != [Thread::Running; 2]) else {
-        let limit_s = policy.lag_max_s.saturating_add(instance.channel()?.delay_s);
-        let lag_s = instance.lag_s().filter(|lag_s| *lag_s > limit_s)?;
-        return Some(Problem::new(Status::Warning, "Lagging", key, format!("The replica is {lag_s} s behind")));
-    };
-    let text = match broken.applier_error.as_ref().or(broken.receiver_error.as_ref()) {
-        Some(error) => format!("Replication has failed: {}", error.text),
-        None if broken.receiver == Thread::Connecting => "The replica is not connected to its source".to_owned(),
-        None => "Replication is stopped".to_owned(),
-    };
-    Some(Problem::new(Status::Warning, "NotReplicating", key, text))
 }

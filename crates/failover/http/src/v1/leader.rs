@@ -2,7 +2,7 @@
 
 use hyper::StatusCode;
 use quorate_failover::{Controller, Error, Plan};
-use quorate_topology::{Acknowledgement, AuditEntry, Cluster, InstanceKey, Picture, Policy, Recovery, Refused};
+use quorate_topology::{Acknowledgement, AuditEntry, Cluster, InstanceKey, Picture, Recovery, Refused};
 use serde_json::{Value, json};
 
 use super::request::{Change, Failure, Read, Request};
@@ -32,15 +32,16 @@ async fn read(controller: &Controller, what: Read, places: &Places) -> Result<An
     let _place = places.for_read().await.map_err(busy)?;
     let there = controller.clone();
     let picture = controller.picture();
-    let render = move || render(&what, &picture, &there.settings().policy).map(Answer::bare);
+    let render = move || render(&what, &picture, &there).map(Answer::bare);
     let rendered = controller.node().host().offload(render).await;
     rendered.unwrap_or_else(|| Err(Failure::unavailable("the leader is stopping")))
 }
 
-fn render(what: &Read, picture: &Picture, policy: &Policy) -> Result<Value, Failure> {
+fn render(what: &Read, picture: &Picture, controller: &Controller) -> Result<Value, Failure> {
+    let policy = &controller.settings().policy;
     Ok(match what {
-        Read::Clusters => clusters::list(picture, policy),
-        Read::Cluster(alias) => clusters::one(cluster(picture, alias)?, picture, policy),
+        Read::Clusters => clusters::list(picture, policy, &controller.onsets()),
+        Read::Cluster(alias) => clusters::one(cluster(picture, alias)?, picture, policy, &controller.onsets()),
         Read::Recovery(id) => recoveries::recovery(recovery(picture, *id)?, &picture.registry),
         Read::Recoveries { cluster: alias, before } => {
             let only = alias.as_ref().map(|alias| cluster(picture, alias)).transpose()?;
@@ -112,7 +113,7 @@ async fn acknowledge(controller: &Controller, who: String, id: u64, comment: Str
         Ok(())
     });
     match changed.await {
-        Ok(()) => render(&Read::Recovery(id), &controller.picture(), &controller.settings().policy),
+        Ok(()) => render(&Read::Recovery(id), &controller.picture(), controller),
         Err(Error::Refused(reason)) => Err(Failure::new(StatusCode::BAD_REQUEST, format_args!("comment: {reason}"))),
         Err(error) => Err(Failure::uncertain(error)),
     }

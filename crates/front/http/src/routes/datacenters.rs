@@ -1,5 +1,6 @@
 //! The federation, for operators: `/v1/operator/datacenters`.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,12 +8,13 @@ use futures_util::future::join_all;
 use quorate_api::federation as api;
 use quorate_protocol::{self as protocol, Amendment, LinkState, LinkStatus, ReplicationStatus, calls};
 use quorate_state::{Feed, Key, OwnedPrefix, parse_id};
+use serde::Serialize;
 
 use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::reply::{Outcome, Refused};
 use crate::stream::ClientAddress;
-use crate::{encode, go};
+use crate::{date, encode, go};
 
 pub(super) const REMOVE: Action = Action::Do(|call| amend(call, |call| name(call).map(Amendment::Remove)));
 pub(super) const READMIT: Action = Action::Do(|call| amend(call, |call| name(call).map(Amendment::Readmit)));
@@ -24,13 +26,26 @@ pub(super) const STOP_REPLICATING: Action =
 /// How long each leader may take to report its copies. The list must work during an outage.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The federation, as one datacenter sees it.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Federation"))]
+pub(crate) struct FederationView {
+    #[serde(flatten)]
+    federation: api::Federation,
+    /// For each datacenter whose link is not up: when it last was, or else when the server that answers learned of it.
+    down_since: BTreeMap<String, String>,
+}
+
 pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     let (federation, links) = call.ask(calls::federation_overview()).await?;
+    let down_since = links.iter().filter_map(|it| Some((it.datacenter.clone(), date::json_text(it.down_since_ms?))));
+    let down_since = down_since.collect();
     let datacenters = join_all(links.into_iter().map(|link| datacenter(&call, link))).await;
     let id = federation.as_ref().map(|it| it.id.to_string()).unwrap_or_default();
     let federation = Arc::unwrap_or_clone(federation.unwrap_or_default());
     let prefixes = federation.prefixes.into_iter().map(|it| api::Prefix { prefix: text(&it.prefix), owner: it.owner });
-    Ok(Outcome::Ready(call.json(&api::Federation {
+    let federation = api::Federation {
         id,
         epoch: federation.epoch,
         primary: federation.primary,
@@ -38,12 +53,13 @@ pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
         removed: federation.removed,
         prefixes: prefixes.collect(),
         datacenters,
-    })))
+    };
+    Ok(Outcome::Ready(call.json(&FederationView { federation, down_since })))
 }
 
 async fn datacenter(
     call: &Call,
-    LinkStatus { datacenter: name, state, servers, round_trip }: LinkStatus,
+    LinkStatus { datacenter: name, state, servers, round_trip, .. }: LinkStatus,
 ) -> api::Datacenter {
     let replication = match tokio::time::timeout(REPORT_TIMEOUT, call.ask_federation(&name, calls::replication())).await
     {

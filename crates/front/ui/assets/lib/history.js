@@ -15,30 +15,44 @@ const EVENTS_MAX = 1000;
 export const useHealthHistory = (filter = {}) =>
   useLive("history/timeline", { kind: "health,member", limit: EVENTS_MAX, ...filter }, { everyMs: HISTORY_POLL_MS });
 
-/** From when on an answer has all events.
+/** From when on an answer has all changes. A restore changes checks without any events.
  * @param {Timeline} timeline */
-export const knownSince = ({ Events, Next, Horizon }) => Date.parse((Next && Events.at(-1)?.Time) || Horizon.Time);
+export const knownSince = ({ Events, Next, Horizon, Restored }) =>
+  Math.max(Date.parse((Next && Events.at(-1)?.Time) || Horizon.Time), Restored ? Date.parse(Restored.Time) : 0);
 
-/** @param {string} node
+/** Names in the catalog ignore case.
+ * @param {string} node
  * @param {string} id */
-const checkKey = (node, id) => `${node}\n${id}`;
+const checkKey = (node, id) => `${node}\n${id}`.toLowerCase();
 
-/** A function that says since when some checks have been as they are: the earliest of their last changes.
+/** The changes of each check since the last restore, newest first.
+ * @param {TimelineEvent[]} events
+ * @param {Timeline} timeline */
+function changesByCheck(events, { Restored }) {
+  const changes = events.filter((event) => (event.From || event.To) && event.Index > (Restored?.Index ?? 0));
+  return Map.groupBy(changes, (event) => checkKey(event.Node, event.Name));
+}
+
+/** A function that says since when all of some groups of checks have been failing. A group fails with its first check.
  * @param {Timeline | undefined} timeline
- * @returns {(checks: {Node: string, CheckID: string, Status: string}[]) => string} */
+ * @returns {(groups: {Node: string, CheckID: string, Status: string}[][]) => string} */
 export function sinceWhen(timeline) {
-  const byCheck = Map.groupBy(timeline?.Events ?? [], (event) => checkKey(event.Node, event.Name));
-  return (checks) => {
-    if (!timeline || !checks.length) return "";
-    const changes = checks.map((check) => byCheck.get(checkKey(check.Node, check.CheckID))?.[0]);
+  if (!timeline) return () => "";
+  const byCheck = changesByCheck(timeline.Events, timeline);
+  const lastChange = (/** @type {{Node: string, CheckID: string}} */ check) =>
+    byCheck.get(checkKey(check.Node, check.CheckID))?.[0];
+  return (groups) => {
+    const checks = groups.flat();
     // The history is polled, so it may not have the last change yet.
-    if (changes.some((change, at) => change && change.To !== checks[at].Status)) return "";
-    const known = changes.flatMap((change) => change ?? []);
-    if (known.length < changes.length)
-      return `since before ${time(Math.min(knownSince(timeline), ...known.map((it) => Date.parse(it.Time))))}`;
-    const first = known.reduce((one, other) => (one.Index < other.Index ? one : other));
-    const flaps = first.Count > 1 ? `, after ${first.Count} changes in ${lengthOfRun(first)}` : "";
-    return `since ${time(first.Time)}${flaps}`;
+    if (!checks.length || checks.some((check) => (lastChange(check)?.To ?? check.Status) !== check.Status)) return "";
+    const onsets = groups.flatMap((group) => {
+      const changes = group.flatMap((check) => lastChange(check) ?? []);
+      return changes.length < group.length ? [] : changes.toSorted((one, other) => one.Index - other.Index).slice(0, 1);
+    });
+    if (!onsets.length) return `since before ${time(knownSince(timeline))}`;
+    const last = onsets.reduce((one, other) => (one.Index > other.Index ? one : other));
+    const flaps = last.Count > 1 ? `, after ${last.Count} changes in ${lengthOfRun(last)}` : "";
+    return `since ${time(last.Time)}${flaps}`;
   };
 }
 
@@ -50,10 +64,10 @@ export const lengthOfRun = ({ Time, FirstTime }) => duration(Date.parse(Time) - 
 /** The periods in which checks were not passing. One that flapped counts as a warning throughout.
  * @param {TimelineEvent[]} events Newest first.
  * @param {Check[]} failing Those that are not passing now.
+ * @param {Timeline} timeline Where the events are from.
  * @returns {Period[]} */
-export function troubledPeriods(events, failing) {
-  const ofChecks = events.filter((event) => event.From || event.To);
-  const byCheck = Map.groupBy(ofChecks, (event) => checkKey(event.Node, event.Name));
+export function troubledPeriods(events, failing, timeline) {
+  const byCheck = changesByCheck(events, timeline);
   /** @type {Period[]} */
   const periods = failing
     .filter((check) => !byCheck.has(checkKey(check.Node, check.CheckID)))

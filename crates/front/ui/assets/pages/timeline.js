@@ -78,7 +78,7 @@ function item(event) {
         ${href ? html`<a href=${href}>${Text}</a>` : html`<strong>${Text}</strong>`}
         ${Count > 1 && html`<span class="tag accent">${run}</span>`}
         <div class="actions">
-          ${(event.Keys > 0 || Kind === "config") && offer("Undo", undefined, () => undo(Index, Text))}
+          ${(event.Keys > 0 || Kind === "config") && offer("Undo", undefined, () => undo(Index, event.Count > 1 ? `${Text}. Only the last of these ${event.Count} changes is undone.` : Text))}
         </div>
       </div>
       <div class="line muted">

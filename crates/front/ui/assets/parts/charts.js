@@ -19,7 +19,7 @@ export function HealthStrip({ timeline, events = timeline?.Events, failing }) {
     return () => clearInterval(timer);
   }, []);
   if (!timeline || !events) return undefined;
-  const periods = troubledPeriods(events, failing);
+  const periods = troubledPeriods(events, failing, timeline);
   const start = Date.now() - HOUR_MS;
   const cells = Array.from({ length: CELLS }, (_, at) => {
     const from = start + at * CELL_MS;

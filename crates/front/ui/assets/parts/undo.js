@@ -50,10 +50,16 @@ export const undo = (index, text) => ({
       calls: [call("PUT", path, { partial })],
       command: command(report.Kind ? "config undo" : "kv undo", partial ? ["-partial"] : [], [String(index)]),
       preview: preview(report),
-      run: ([request]) =>
-        perform(request).catch((cause) => {
+      async run([request]) {
+        /** @type {UndoReport} */
+        const done = await perform(request).catch((cause) => {
           throw cause.status === 409 ? new Error("Something has changed meanwhile, so nothing was undone.") : cause;
-        }),
+        });
+        if (done.Possible !== report.Possible) {
+          const outcome = `${count(done.Possible, "key was", "keys were")} taken back instead of ${report.Possible}`;
+          throw new Error(`Something has changed meanwhile, so ${outcome}.`);
+        }
+      },
     };
   },
 });

@@ -21,9 +21,10 @@ mod strangers;
 mod visit;
 
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
+use quorate_base::panics::OrAbort as _;
 use quorate_consensus::BoxFuture;
 use quorate_doctor::{Certificate, Diagnosis, Exposure, Finding, Path, SyncProblem};
 use quorate_gossip::Gossip;
@@ -80,6 +81,7 @@ pub(crate) struct Doctor {
     pub(crate) sightings: OnceLock<Arc<Sightings>>,
     pub(crate) setup: OnceLock<AgentSetup>,
     diagnosis: Shared<Diagnosis>,
+    last_diagnosis: Mutex<Option<Diagnosis>>,
     server_paths: Shared<Vec<Path>>,
     /// A permit for each client agent that is being probed.
     agent_probes: Semaphore,
@@ -108,6 +110,7 @@ impl Doctor {
             sightings: OnceLock::new(),
             setup: OnceLock::new(),
             diagnosis: Shared::default(),
+            last_diagnosis: Mutex::default(),
             server_paths: Shared::default(),
             agent_probes: Semaphore::new(probes::AGENTS_MAX),
             disk_turn: Arc::default(),
@@ -147,7 +150,11 @@ impl Doctor {
             evidence = self.gather(caller).await;
             findings = quorate_doctor::confirm(&findings, quorate_doctor::diagnose(&evidence));
         }
-        self.diagnosis_of(evidence.examined(), findings)
+        let mut diagnosis = self.diagnosis_of(evidence.examined(), findings);
+        let mut last = self.last_diagnosis.lock().or_abort();
+        diagnosis.date_findings(last.as_ref());
+        *last = Some(diagnosis.clone());
+        diagnosis
     }
 
     fn diagnosis_of(&self, examined: Vec<String>, findings: Vec<Finding>) -> Diagnosis {

@@ -119,6 +119,7 @@ impl Datacenters {
             state: LinkState::Local,
             servers,
             round_trip: None,
+            down_since_ms: None,
         };
         let links = std::iter::once(own).chain(self.links().into_iter().map(|link| link.status())).collect();
         FederationReply::Overview(self.store.published().federation().cloned(), links)

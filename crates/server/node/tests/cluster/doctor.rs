@@ -132,6 +132,29 @@ async fn a_short_pause_of_the_leader_or_a_follower_is_no_finding() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_finding_keeps_its_time_until_it_is_gone() {
+    let world = World::start().await;
+    prepare(&world).await;
+    let follower = world.roles()[1];
+    let mut earlier_ms = 0;
+    for _ in 0..2 {
+        until_found(&world, CLIENT, &[]).await;
+        world.freeze(follower);
+        until_found(&world, CLIENT, &[Code::NoFailureTolerance, Code::ServerUnreachable]).await;
+        let since_ms = diagnose(&world, CLIENT).await.findings[1].since_ms.unwrap();
+        sleep(EXPIRY).await;
+        let later = diagnose(&world, CLIENT).await;
+        assert_eq!(later.findings[1].since_ms, Some(since_ms));
+        assert!(earlier_ms < since_ms && since_ms < later.examined_at_ms);
+        sleep(Duration::from_mins(11)).await;
+        let after_pause = diagnose(&world, CLIENT).await;
+        earlier_ms = after_pause.examined_at_ms;
+        assert!(after_pause.findings.iter().all(|finding| finding.since_ms == Some(earlier_ms)));
+        world.thaw(follower);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_server_probes_only_members_of_its_pool() {
     let world = World::start().await;
     prepare(&world).await;

@@ -4,7 +4,7 @@
 
 #![deny(clippy::wildcard_enum_match_arm)]
 
-use quorate_state::history::{Action, CheckChange, Entry, Event, Gap, LockLoss, What, common_prefix};
+use quorate_state::history::{Action, CheckChange, Entry, Event, Gap, LockLoss, Log, What, common_prefix};
 use quorate_state::{AclId, CheckStatus, Key, MEMBERSHIP_CHECK};
 
 use super::line::{Kind, Line};
@@ -44,13 +44,27 @@ impl<'a> Facts<'a> {
             Event::LockLost { node, .. } => Self { node, ..plain(Kind::Lock) },
             Event::Elected { server, .. } => Self { node: server, forms_runs: false, ..plain(Kind::Election) },
             Event::Restored | Event::Configured => Self { forms_runs: false, ..plain(Kind::Cluster) },
-            Event::Recovery { .. } => Self { forms_runs: false, ..plain(Kind::Database) },
+            Event::Recovery { cluster, .. } => Self { service: cluster, forms_runs: false, ..plain(Kind::Database) },
         }
     }
 }
 
 fn is_of_membership(check: &CheckChange) -> bool {
     check.id == MEMBERSHIP_CHECK && check.service.is_empty()
+}
+
+/// Whether [`is_shown`] can be true of any entry in a log. If not, the log needs no scan.
+pub(super) fn may_show_any(log: Log, permissions: &Permissions, key_access: Access) -> bool {
+    let reads_any = |resource| permissions.allows_any_under(resource, Access::Read, b"");
+    let finds_keys = || permissions.allows_any_under(Resource::Key, key_access, b"");
+    match log {
+        Log::Keys => finds_keys(),
+        // Anybody may read some kinds.
+        Log::Config => true,
+        Log::Catalog => reads_any(Resource::Node) || finds_keys() && reads_any(Resource::Session),
+        Log::Acl => permissions.allows(Resource::Acl, Access::Read, ""),
+        Log::Cluster => permissions.allows(Resource::Operator, Access::Read, ""),
+    }
 }
 
 /// Whether the caller may learn of it.

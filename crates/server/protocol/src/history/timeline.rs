@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_state::history::{Action, Author, Entry, Event, History, Horizon, Log, Subject};
 use quorate_state::{CheckStatus, Index, Key, State, fold};
 
-use super::describe::{Facts, describe, describe_keys, is_shown};
+use super::describe::{Facts, describe, describe_keys, is_shown, may_show_any};
 use super::line::{Kind, Line};
 use super::{Failure, check_limit};
 use crate::permissions::{Access, Permissions};
@@ -53,6 +53,8 @@ pub struct Timeline {
     pub next: Option<Index>,
     /// How far back the history reaches for all kinds that were asked for.
     pub horizon: Horizon,
+    /// The last restore that the history has. It changed things without a line for each.
+    pub restored: Option<Horizon>,
 }
 
 /// The names that a query asks for. They are folded once, so that a long one doesn't multiply the cost of a scan.
@@ -78,12 +80,18 @@ struct Run<'a> {
     subject: Subject<'a>,
     author: Option<Author>,
     deletes: bool,
+    follows_restore: bool,
 }
 
 impl<'a> Run<'a> {
-    fn of(Entry { what, author, .. }: &'a Entry) -> Self {
+    fn of(Entry { what, author, index, .. }: &'a Entry, restored: Index) -> Self {
         let author = (!matches!(what.event(), Some(Event::Check(_)))).then_some(*author);
-        Self { subject: what.subject(), author, deletes: what.action() == Some(Action::Deleted) }
+        Self {
+            subject: what.subject(),
+            author,
+            deletes: what.action() == Some(Action::Deleted),
+            follows_restore: *index > restored,
+        }
     }
 }
 
@@ -95,17 +103,18 @@ impl TimelineQuery {
         let logs = Vec::from_iter(Log::ALL.into_iter().filter(|log| self.wants(|kind| kind.log() == *log)));
         let [node, service] = [&self.node, &self.service].map(|name| name.as_deref().map(fold));
         let names = Names { node, service, hosts: self.hosts(state, permissions) };
-        let entries = merged(history, &logs)
+        let scanned = logs.iter().copied().filter(|log| may_show_any(*log, permissions, key_access));
+        let entries = merged(history, scanned)
             .skip_while(|entry| self.before.is_some_and(|before| entry.index >= before))
             .skip_while(|entry| self.until_ms.is_some_and(|until_ms| entry.time_ms > until_ms))
             .take_while(|entry| entry.time_ms >= self.since_ms)
             .filter(|entry| self.matches(&Facts::of(&entry.what), &names))
             .filter(|entry| is_shown(&entry.what, permissions, key_access));
-        let (groups, next) = grouped(entries, self.limit);
+        let (groups, next) = grouped(entries, self.limit, state.restored());
         let mut lines = Vec::from_iter(groups.iter().flat_map(Group::lines));
         lines.sort_by_key(|line| std::cmp::Reverse(line.index));
         let horizon = logs.iter().map(|log| history.horizon(*log)).max_by_key(|horizon| horizon.index);
-        Ok(Timeline { lines, next, horizon: horizon.unwrap_or_default() })
+        Ok(Timeline { lines, next, horizon: horizon.unwrap_or_default(), restored: last_restore(state, history) })
     }
 
     fn wants(&self, is_it: impl Fn(Kind) -> bool) -> bool {
@@ -137,10 +146,16 @@ impl TimelineQuery {
     }
 }
 
+fn last_restore(state: &State, history: &History) -> Option<Horizon> {
+    let since = history.newest_first(Log::Cluster).take_while(|entry| entry.index >= state.restored());
+    let entry = since.last().filter(|entry| entry.index == state.restored())?;
+    Some(Horizon { index: entry.index, time_ms: entry.time_ms })
+}
+
 /// The entries of several logs, newest first. One that is in several logs comes once.
-fn merged<'a>(history: &'a History, logs: &[Log]) -> impl Iterator<Item = &'a Entry> + use<'a> {
+fn merged(history: &History, logs: impl Iterator<Item = Log>) -> impl Iterator<Item = &Entry> {
     let own = |log: Log| history.newest_first(log).filter(move |entry| Facts::of(&entry.what).kind.log() == log);
-    let mut logs = Vec::from_iter(logs.iter().map(|log| own(*log).peekable()));
+    let mut logs = Vec::from_iter(logs.map(|log| own(log).peekable()));
     std::iter::from_fn(move || {
         let heads = logs.iter_mut().filter_map(|log| Some((log.peek()?.index, log)));
         heads.max_by_key(|(index, _)| *index)?.1.next()
@@ -148,7 +163,11 @@ fn merged<'a>(history: &'a History, logs: &[Log]) -> impl Iterator<Item = &'a En
 }
 
 /// Takes whole commands until there are enough groups. Also returns the last index taken, if entries are left.
-fn grouped<'a>(entries: impl Iterator<Item = &'a Entry>, limit: usize) -> (Vec<Group<'a>>, Option<Index>) {
+fn grouped<'a>(
+    entries: impl Iterator<Item = &'a Entry>,
+    limit: usize,
+    restored: Index,
+) -> (Vec<Group<'a>>, Option<Index>) {
     let is_key = |entry: &Entry| entry.what.event().is_none();
     let mut groups = Vec::new();
     let mut runs = BTreeMap::<Run<'_>, usize>::new();
@@ -159,7 +178,7 @@ fn grouped<'a>(entries: impl Iterator<Item = &'a Entry>, limit: usize) -> (Vec<G
         let siblings =
             std::iter::from_fn(|| entries.next_if(|it| it.index == entry.index && is_key(entry) && is_key(it)));
         let command = Vec::from_iter(std::iter::once(entry).chain(siblings));
-        let run = runs.get(&Run::of(entry)).filter(|_| command.len() == 1).and_then(|at| groups.get_mut(*at));
+        let run = runs.get(&Run::of(entry, restored)).filter(|_| command.len() == 1).and_then(|at| groups.get_mut(*at));
         if let Some(Group::Run(run)) = run
             && run.last().is_some_and(|later| later.time_ms.saturating_sub(entry.time_ms) <= RUN_PAUSE_MS_MAX)
         {
@@ -169,7 +188,7 @@ fn grouped<'a>(entries: impl Iterator<Item = &'a Entry>, limit: usize) -> (Vec<G
         } else {
             bytes += entry.what.without_value().as_ref().unwrap_or(&entry.what).bytes();
             if command.len() == 1 && Facts::of(&entry.what).forms_runs {
-                runs.insert(Run::of(entry), groups.len());
+                runs.insert(Run::of(entry, restored), groups.len());
             }
             groups.push(if command.len() > 1 { Group::Keys(command) } else { Group::Run(command) });
         }

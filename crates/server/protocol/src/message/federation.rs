@@ -27,7 +27,7 @@ wire_enum!(FederationReply {
     9 = LastDeletion(index),
     15 = IsRevoked(is_revoked),
 });
-wire_struct!(LinkStatus { datacenter, state, servers, round_trip });
+wire_struct!(LinkStatus { datacenter, state, servers, round_trip } hint down_since_ms since 17);
 wire_enum!(LinkState { 1 = Local, 2 = Up, 3 = Connecting, 4 = NoLeader, 5 = Down(reason) });
 wire_struct!(ReplicationStatus {
     feed,

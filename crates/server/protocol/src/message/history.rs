@@ -46,7 +46,7 @@ wire_enum!(Kind {
     9 = Database,
     10 = Cluster,
 });
-wire_struct!(Timeline { lines, next, horizon });
+wire_struct!(Timeline { lines, next, horizon } hint restored since 17);
 wire_struct!(Line {
     index,
     time_ms,

@@ -42,6 +42,8 @@ struct FindingView<'a> {
     message: &'a str,
     /// What to do about it. Commands and settings are in backticks.
     remedy: &'a str,
+    /// Since when every examination by this agent has found it, at most ten minutes apart; `null` if that is not known.
+    since: Option<String>,
 }
 
 impl<'a> DiagnosisView<'a> {
@@ -62,7 +64,7 @@ impl<'a> DiagnosisView<'a> {
 }
 
 impl<'a> FindingView<'a> {
-    fn of(Finding { code, severity, nodes, message, remedy }: &'a Finding) -> Self {
-        Self { code, severity: severity.word(), nodes, message, remedy }
+    fn of(Finding { code, severity, nodes, message, remedy, since_ms }: &'a Finding) -> Self {
+        Self { code, severity: severity.word(), nodes, message, remedy, since: since_ms.map(date::json_text) }
     }
 }

@@ -7,6 +7,7 @@ use quorate_grid::picture::{Lag, Watermark};
 use serde_json::{Value, json};
 
 use super::store::Grid;
+use crate::date;
 use crate::encode::text_of;
 
 /// A row has this much of its problem, which may quote a whole key.
@@ -15,10 +16,13 @@ const PROBLEM_BYTES_MAX: usize = 4 << 10;
 /// A row of the list.
 pub(super) fn summary(name: &str, grid: &Grid) -> Value {
     let (state, problems) = condition(grid, &grid.overview.subsystems(grid.schema.as_ref()));
+    // Whether a grid is too slow follows from figures, and the hosts can't know whether the store has their schema.
+    let since_ms = grid.overview.steady_since_ms.filter(|_| state != "stalled" && grid.schema.is_some());
     json!({
         "Name": name,
         "Version": grid.overview.current_descriptor().map(|it| it.version),
         "Hosts": grid.overview.hosts.len(),
+        "Since": since_ms.map(date::json_text),
         "State": state,
         "Problem": problems.first().map_or("", |problem| &problem[..problem.floor_char_boundary(PROBLEM_BYTES_MAX)]),
     })
@@ -26,7 +30,7 @@ pub(super) fn summary(name: &str, grid: &Grid) -> Value {
 
 /// The row of a grid that can't be read.
 pub(super) fn unknown(name: &str, problem: &str) -> Value {
-    json!({ "Name": name, "Version": null, "Hosts": 0, "State": "unknown", "Problem": problem })
+    json!({ "Name": name, "Version": null, "Hosts": 0, "Since": null, "State": "unknown", "Problem": problem })
 }
 
 pub(super) fn detail(name: &str, grid: &Grid) -> Value {

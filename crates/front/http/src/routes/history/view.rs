@@ -27,7 +27,7 @@ pub(super) enum AnyView {
     Undo(UndoView),
 }
 
-/// How far back the history reaches. It has the changes after this point.
+/// A point in the history. As a horizon, it says that the history has the changes after it.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "HistoryHorizon"))]
@@ -49,6 +49,8 @@ pub(in crate::routes) struct TimelineView {
     next: Option<u64>,
     /// How far back the history reaches for all kinds that were asked for.
     horizon: HorizonView,
+    /// The last restore of a snapshot, which changed things without an event for each; `null` if the history has none.
+    restored: Option<HorizonView>,
 }
 
 /// One thing that happened, or a run of four or more changes to one subject with at most ten minutes between them.
@@ -286,6 +288,7 @@ fn timeline(found: Timeline) -> TimelineView {
         events: found.lines.into_iter().map(line).collect(),
         next: found.next,
         horizon: horizon(found.horizon),
+        restored: found.restored.map(horizon),
     }
 }
 

@@ -16,7 +16,8 @@ import { Empty, both, loaded } from "../../parts/states.js";
 import { paged } from "../../parts/table.js";
 import { levelOfLink } from "../datacenters.js";
 import { Tolerance } from "../servers.js";
-import { ofActors, ofChecks, ofDatabases, ofDatacenters, ofDoctor, ofGrids } from "./problems.js";
+import { ofActors, ofChecks, ofDatabases, ofDatacenters, ofDoctor, ofGrids, ofOutage } from "./problems.js";
+import { Since } from "./since.js";
 
 /** @import {Problem} from "./problems.js" */
 /** @typedef {{section: string, live: Live<any>, problems: (data: any) => Problem[]}} Part */
@@ -31,13 +32,13 @@ const withCode = (remedy) => remedy.split("`").map((part, index) => (index % 2 ?
 
 /** @param {Problem} problem */
 const line = ({ level, name, detail, href, remedy, since }) => html`
-  <li>
+  <li key=${`${name}\n${href}`}>
     <a class="problem" href=${href}>
       <${Status} level=${level} />
       <span>
         <strong>${name}</strong>
         <span class="muted">${remedy ? withCode(remedy) : shorten(plain(detail), 200)}</span>
-        ${since && html`<span class="muted since">${since}</span>`}
+        <${Since} key=${detail} ...${since} />
       </span>
       <${Icon} name="next" />
     </a>
@@ -48,8 +49,7 @@ const line = ({ level, name, detail, href, remedy, since }) => html`
 function Problems({ parts }) {
   const found = worstFirst(parts.flatMap(({ live, problems }) => (live.data ? problems(live.data) : [])));
   const trouble = outage.use();
-  if (trouble)
-    found.unshift({ level: "critical", name: trouble, detail: "Other problems may not show.", href: link("servers") });
+  if (trouble) found.unshift(ofOutage(trouble));
   const unchecked = parts.filter(({ live }) => live.error || isOutdated(live));
   const isFiltered = parts.some(({ live }) => live.headers?.has("X-Consul-Results-Filtered-By-ACLs"));
   const isPartial = unchecked.length || isFiltered || (settings.ACLsEnabled && !token.value);
@@ -153,7 +153,7 @@ export function Home() {
   /** @type {Part[]} */
   const parts = [
     { section: "services", live: failing, problems: () => ofChecks(failing.data ?? [], services, since) },
-    { section: "servers", live: doctor, problems: ofDoctor },
+    { section: "servers", live: doctor, problems: (it) => ofDoctor(it, failing.data ?? [], since) },
     { section: "datacenters", live: federation, problems: ofDatacenters },
     { section: "databases", live: failover, problems: ofDatabases },
     { section: "grids", live: useLive("grids"), problems: ofGrids },

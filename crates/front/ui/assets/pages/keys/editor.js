@@ -71,7 +71,11 @@ function save(draft, current, after) {
  * @returns {Action} */
 const restore = (name, { Index, Value, Flags }, current) => ({
   title: `Restore ${name}`,
-  text: `This writes the value of index ${Index} again, as a new version.`,
+  text:
+    `This writes the value of index ${Index} again, as a new version. ` +
+    (current?.Session
+      ? "A session holds the key. It keeps its lock, and may not notice the new value."
+      : "No lock comes back, so the key stays until somebody deletes it."),
   verb: "Restore",
   success: "Restored",
   plan() {
@@ -85,7 +89,9 @@ function KeyVersions({ name, current }) {
   const textOf = (/** @type {string} */ value) => toText(fromBase64(value)) ?? toHex(fromBase64(value));
   const actions = (/** @type {Version} */ version, /** @type {boolean} */ isNewest) =>
     version.Value !== null && !isNewest && offer("Restore", undefined, () => restore(name, version, current));
-  return fitsInPath(name) && html`<${VersionList} path="history/kv/${name}" textOf=${textOf} actions=${actions} />`;
+  if (!fitsInPath(name))
+    return html`<p class="muted">No versions are shown, because this key's name can't be part of a URL.</p>`;
+  return html`<${VersionList} path="history/kv/${name}" textOf=${textOf} actions=${actions} />`;
 }
 
 /** @param {{draft: Draft, setDraft: (draft?: Draft) => void, current: Entry | null}} props */

@@ -115,6 +115,8 @@ struct Heard {
     last: Option<Heartbeat>,
     round_trips: VecDeque<Duration>,
     leaderless_since: Option<Instant>,
+    /// When the datacenter last had a leader and answered, or else when the link began.
+    up_at_ms: u64,
 }
 
 impl Link {
@@ -129,7 +131,7 @@ impl Link {
             waits: Semaphore::new(WAITS_MAX),
             servers: watch::Sender::new(servers),
             choice: watch::Sender::new(Choice::Searching),
-            heard: Mutex::default(),
+            heard: Mutex::new(Heard { up_at_ms: context.host.wall.now_ms(), ..Heard::default() }),
             doubts: Notify::new(),
             up,
             round_trip_ms,
@@ -268,8 +270,11 @@ impl Link {
     }
 
     pub(crate) fn status(&self) -> LinkStatus {
+        let state = self.state();
         let servers = self.servers.borrow().len();
-        LinkStatus { datacenter: self.datacenter.clone(), state: self.state(), servers, round_trip: self.round_trip() }
+        let round_trip = self.round_trip();
+        let down_since_ms = (state != LinkState::Up).then(|| self.heard().up_at_ms);
+        LinkStatus { datacenter: self.datacenter.clone(), state, servers, round_trip, down_since_ms }
     }
 
     async fn run(&self) {
@@ -398,6 +403,9 @@ impl Link {
         heard.round_trips.truncate(SAMPLES);
         self.round_trip_ms.set(round_trip.as_secs_f64() * 1e3);
         heard.leaderless_since = (!heartbeat.has_leader).then(|| heard.leaderless_since.unwrap_or_else(Instant::now));
+        if heartbeat.has_leader {
+            heard.up_at_ms = self.context.host.wall.now_ms();
+        }
         if heard.last.as_ref() != Some(&heartbeat) {
             heard.last = Some(heartbeat);
             self.context.news.send_replace(());

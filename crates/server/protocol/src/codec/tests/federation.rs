@@ -144,6 +144,7 @@ pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
         state,
         servers: 3,
         round_trip: Some(Duration::from_millis(50)),
+        down_since_ms: None,
     });
     let status = ReplicationStatus {
         feed: Feed::Acls,

@@ -159,7 +159,7 @@ fn timeline() -> Timeline {
         first_ms: 5,
         follows_gap: true,
     };
-    Timeline { lines: vec![line], next: Some(6), horizon: HORIZON }
+    Timeline { lines: vec![line], next: Some(6), horizon: HORIZON, restored: None }
 }
 
 pub(crate) fn replies() -> Vec<(&'static str, Reply)> {

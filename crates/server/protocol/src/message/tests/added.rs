@@ -23,7 +23,7 @@ pub(super) fn requests(since: Format) -> Vec<(String, Request)> {
         15 => crate::codec::tests::gateways::requests(),
         14 => super::doctor::requests(),
         13 => super::feed::requests(),
-        10 => Vec::new(),
+        10 | 17 => Vec::new(),
         9 => crate::codec::tests::mesh::requests(),
         8 => super::inspect::requests(),
         7 => crate::codec::tests::federation::requests(),
@@ -201,6 +201,7 @@ fn execution() -> Execution {
 /// The replies introduced in this format, by name.
 pub(super) fn replies(since: Format) -> Vec<(&'static str, Reply)> {
     match since {
+        17 => super::onsets::replies(),
         16 => crate::codec::tests::history::replies(),
         15 => Vec::new(),
         14 => super::doctor::replies(),

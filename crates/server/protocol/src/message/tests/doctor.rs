@@ -51,6 +51,7 @@ fn diagnosis() -> DoctorReply {
         nodes: vec!["s2".into()],
         message: "message".into(),
         remedy: "remedy".into(),
+        since_ms: None,
     };
     let diagnosis = Diagnosis {
         agent: "c1".into(),

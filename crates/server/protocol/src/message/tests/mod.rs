@@ -6,6 +6,7 @@ mod added;
 mod doctor;
 mod feed;
 mod inspect;
+mod onsets;
 mod values;
 
 use std::path::Path;

@@ -1,8 +1,7 @@
 //! The federation.
 
-use quorate_api::federation::Federation;
-
 use super::prelude::*;
+use crate::routes::datacenters::FederationView;
 
 const INTRODUCTION: &str = "
 Manage a federation of datacenters: its primary, its members and the keys that it replicates.
@@ -13,7 +12,7 @@ const WITH_ACLS: &str = "`operator:write` and `acl:write`.";
 pub(super) fn topic() -> Topic {
     let read = get("/v1/operator/datacenters", "read_federation", "Describe the federation")
         .in_datacenter()
-        .answers(answer::<Federation>(), "The federation, as this datacenter sees it.")
+        .answers(answer::<FederationView>(), "The federation, as this datacenter sees it.")
         .fails(500, "The servers have no WAN pool.");
     let changes = [members(), copies()].into_iter().flatten().map(|operation| {
         operation.answers_empty(200, "It is done.").fails(500, "The change is refused; the text says why.")

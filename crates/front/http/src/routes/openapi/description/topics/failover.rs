@@ -174,6 +174,7 @@ fn finding() -> Value {
                 "The recovery that is in the way, or the latest unacknowledged one.",
             ),
             field("Text", text(), "A sentence for people."),
+            field("Since", time(), "When the leader first saw it. It may be older than the leader's term."),
         ],
     )
 }

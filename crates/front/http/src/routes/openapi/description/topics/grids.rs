@@ -61,6 +61,11 @@ fn summary() -> Value {
             field("Hosts", unsigned(), "How many hosts run."),
             field("State", one_of(&STATES), STATE),
             field("Problem", text(), "The first of its problems, or empty."),
+            field(
+                "Since",
+                or_null(time()),
+                "It has had its state at least since then; `null` if the hosts can't tell.",
+            ),
         ],
     )
 }

@@ -33,7 +33,7 @@ fn doctor() -> Vec<Operation> {
         put("/v1/operator/doctor/backup", "report_backup", "Report a backup")
             .about("Tells the doctor that you have just stored a snapshot. `quorate snapshot` does this by itself.")
             .in_datacenter()
-            .answers_empty(200, "A server has recorded the time."),
+            .answers_empty(200, "A server has recorded the time, unless the servers are Consul's."),
     ]
 }
 
