@@ -66,11 +66,14 @@ function addressOf({ Kind, Key, Keys, Name, Node, Service }) {
   return Service ? linkTo("services", Service) : Node && linkTo("nodes", Node);
 }
 
-/** @param {TimelineEvent} event */
-function item(event) {
+/** @param {TimelineEvent} event
+ * @param {Horizon | null} restored Nothing before it can be undone. */
+function item(event, restored) {
   const { Index, Kind, Text, To, Output, Count } = event;
   const href = addressOf(event);
   const run = `${event.Thinned ? "at least " : ""}${count(Count, "change")} in ${lengthOfRun(event)}`;
+  const canUndo = (event.Keys > 0 || Kind === "config") && Index > (restored?.Index ?? 0);
+  const undone = Count > 1 ? `${Text}. Only the last of these ${Count} changes is undone.` : Text;
   return html`
     <li key="${Index} ${Text}">
       <div class="line">
@@ -78,7 +81,7 @@ function item(event) {
         ${href ? html`<a href=${href}>${Text}</a>` : html`<strong>${Text}</strong>`}
         ${Count > 1 && html`<span class="tag accent">${run}</span>`}
         <div class="actions">
-          ${(event.Keys > 0 || Kind === "config") && offer("Undo", undefined, () => undo(Index, event.Count > 1 ? `${Text}. Only the last of these ${event.Count} changes is undone.` : Text))}
+          ${canUndo && offer("Undo", undefined, () => undo(Index, undone))}
         </div>
       </div>
       <div class="line muted">
@@ -91,10 +94,10 @@ function item(event) {
 }
 
 /** @param {Timeline} timeline */
-const list = ({ Events, Next, Horizon }) => html`
+const list = ({ Events, Next, Horizon, Restored }) => html`
   ${
     Events.length
-      ? html`<ul class="card list">${Events.map(item)}</ul>`
+      ? html`<ul class="card list">${Events.map((event) => item(event, Restored))}</ul>`
       : html`<${Empty} icon="timeline" title="Nothing has happened">No event matches these filters.<//>`
   }
   <div class="pager">

@@ -26,7 +26,9 @@ impl Router {
     /// The newest format that a request may need. The leader activates it if the request is a write.
     pub(crate) fn format_on_demand(&self) -> Format {
         let newest = self.local.format_newest;
-        let readable = self.peers().map_or(newest, |peers| peers.format().min(newest));
+        // An older server that gossip still lists is no part of a cluster that was finalized.
+        let finalized = self.peers().and_then(|peers| peers.format_finalized()).unwrap_or(FORMAT_FIRST);
+        let readable = self.peers().map_or(newest, |peers| peers.format().max(finalized).min(newest));
         let usual = self.route.format();
         if readable > self.local.format_automatic_max { readable.max(usual) } else { usual }
     }

@@ -4,7 +4,7 @@ use quorate_consensus::{Command as Proposal, Role};
 use quorate_protocol::codec::NeedsNewerFormat;
 use quorate_protocol::{ProposeError, ReadError, Refusal, codec};
 use quorate_state::{
-    Author, Command, FORMAT_OF_HISTORY, Operation, Record, Refusal as StateRefusal, Response, RestoreStep,
+    Author, Command, FORMAT_FIRST, FORMAT_OF_HISTORY, Operation, Record, Refusal as StateRefusal, Response, RestoreStep,
 };
 use tokio::time::Instant;
 
@@ -42,6 +42,12 @@ impl Leading<'_> {
     pub(crate) async fn commit(self, operation: &Operation) -> Result<Response, Refusal> {
         accepted(self.server.commit_by(self.author, operation, None, self.wait).await?)
     }
+}
+
+/// These come with every backup, so they must not finalize an upgrade.
+fn has_history_settings(operation: &Operation) -> bool {
+    let Operation::Restore(RestoreStep::Add { records, .. }) = operation else { return false };
+    records.iter().any(|record| matches!(record, Record::History(_)))
 }
 
 impl Server {
@@ -84,19 +90,20 @@ impl Server {
         let fitted = self.without_unusable_settings(operation);
         let operation = fitted.as_deref().unwrap_or(operation);
         match self.commit_in_active_format(author, operation, term, wait).await? {
-            Err(lack) if lack.needed > automatic_max && term.is_none() => {
+            Err(lack) if lack.needed > automatic_max && term.is_none() && !has_history_settings(operation) => {
                 Box::pin(self.finalize_and_commit(author, operation, lack, wait)).await
             }
             committed => Ok(committed.map_err(Refusal::from)),
         }
     }
 
-    /// A step of a restore without the history's settings, if there is no history. They must not finalize an upgrade.
+    /// A step of a restore without the history's settings, in an upgraded cluster that has no history. A new cluster is
+    /// about to have one, so there the step is refused until then.
     fn without_unusable_settings(&self, operation: &Operation) -> Option<Box<Operation>> {
         let Operation::Restore(RestoreStep::Add { id, number, records }) = operation else { return None };
-        let is_settings = |record: &Record| matches!(record, Record::History(_));
-        (self.store.published().history().is_none() && records.iter().any(is_settings)).then(|| {
-            let records = records.iter().filter(|record| !is_settings(record)).cloned().collect();
+        let is_upgraded = (FORMAT_FIRST + 1..FORMAT_OF_HISTORY).contains(&self.store.published().format());
+        (is_upgraded && has_history_settings(operation)).then(|| {
+            let records = records.iter().filter(|record| !matches!(record, Record::History(_))).cloned().collect();
             Operation::Restore(RestoreStep::Add { id: *id, number: *number, records }).into()
         })
     }

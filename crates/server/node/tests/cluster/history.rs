@@ -6,7 +6,7 @@ use quorate_node::Restore;
 use quorate_protocol::history::{
     HistoryError, HistoryOutcome, HistoryReply, HistoryRequest, Kind, TimelineQuery, UndoReport, UndoRequest,
 };
-use quorate_protocol::{Body, Caller, Consistency, FORMAT_AUTOMATIC_MAX, Proposal, Reply};
+use quorate_protocol::{Body, Caller, Consistency, FORMAT_AUTOMATIC_MAX, Govern, Proposal, Reply};
 use quorate_state::history::{Conflict, SettingsChange, Undo};
 use quorate_state::{FORMAT_OF_HISTORY, Key, KeyOperation, KeyVerb, Operation};
 use tokio::time::sleep;
@@ -113,6 +113,22 @@ async fn a_backup_brings_its_settings_and_finalizes_no_upgrade() {
     let upgraded = World::start_with(|config, _| config.format_of_new_cluster = FORMAT_AUTOMATIC_MAX).await;
     sleep(Duration::from_secs(60)).await;
     assert_eq!(settings_after_restore(upgraded).await, Err(HistoryError::NotActive));
+
+    // The last old server is removed, but gossip still lists it.
+    let replaced = World::start_with(|config, _| {
+        if config.name == "n3" {
+            config.format_newest = FORMAT_AUTOMATIC_MAX;
+        }
+    })
+    .await;
+    sleep(Duration::from_secs(60)).await;
+    replaced.kill(3);
+    sleep(Duration::from_secs(5)).await;
+    replaced.serve(CLIENT, Body::Govern(Govern::Remove(replaced.node(3).id()))).await.unwrap();
+    let finalize = Proposal { operation: Operation::ActivateFormat(FORMAT_OF_HISTORY), term: None };
+    replaced.serve(1, Body::Propose(finalize)).await.unwrap();
+    sleep(Duration::from_secs(2)).await;
+    assert_eq!(settings_after_restore(replaced).await.unwrap().excluded, ["vault/".into()].into());
 }
 
 #[tokio::test(start_paused = true)]

@@ -127,7 +127,7 @@ impl State {
         effects.index = index;
         effects.note(|| Event::Restored);
         self.configure_history(
-            |own| own.settings_after_restore(saved_history.as_deref().map(History::settings)),
+            |own| own.settings_after_restore(saved_history.as_deref().map(History::settings), clock_ms),
             effects,
         );
         Ok(())

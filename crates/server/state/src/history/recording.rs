@@ -99,15 +99,20 @@ impl History {
     /// The settings after the restore of a snapshot that has these, or none.
     ///
     /// Nothing is kept that either side would not have kept: the restored data may have secrets that this cluster never
-    /// saw, and a prefix may have been excluded since the snapshot was saved. Only a new cluster takes the snapshot's
-    /// limits, because lower ones would cut the history short.
-    pub(crate) fn settings_after_restore(&self, saved: Option<&Settings>) -> Settings {
+    /// saw, and a prefix may have been excluded since the snapshot was saved. A limit that is at its default
+    /// becomes the snapshot's, unless that would cut the history short.
+    pub(crate) fn settings_after_restore(&self, saved: Option<&Settings>, now_ms: u64) -> Settings {
         let own = self.settings();
-        let is_new = self.newest(Log::Keys).is_none();
+        let default = Settings::default();
+        let has_room = |bytes_max: &u64| Log::ALL.into_iter().all(|log| self.bytes(log) <= log.share_of(*bytes_max));
+        // Even a new cluster has its first election.
+        let logs = Log::ALL.into_iter().zip(&self.logs).filter(|(log, _)| *log != Log::Cluster);
+        let oldest_ms = logs.filter_map(|(_, queue)| Some(queue.oldest()?.clock_ms)).fold(now_ms, u64::min);
+        let reaches_back = |age_max_ms: &u64| now_ms - oldest_ms <= *age_max_ms;
         let merged = saved.map(|saved| SettingsChange {
             keeps_values: Some(own.keeps_values && saved.keeps_values),
-            bytes_max: is_new.then_some(saved.bytes_max),
-            age_max_ms: is_new.then_some(saved.age_max_ms),
+            bytes_max: (own.bytes_max == default.bytes_max).then_some(saved.bytes_max).filter(has_room),
+            age_max_ms: (own.age_max_ms == default.age_max_ms).then_some(saved.age_max_ms).filter(reaches_back),
             exclude: saved.excluded.iter().cloned().collect(),
             include: Vec::new(),
         });

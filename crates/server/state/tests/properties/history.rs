@@ -383,6 +383,7 @@ fn a_restore_loses_no_history_and_keeps_nothing_that_either_side_would_not() {
         // It is in use, and its index is the higher one.
         let mut world = World { saved: source.saved, ..World::new(false) };
         (0..20).for_each(|_| set(&mut world, "a", 1));
+        world.now_ms += 120_000;
         assert_eq!(world.apply(configure(own)), Response::Done);
         let before = Vec::from_iter(world.state.history().unwrap().newest_first(Log::Keys).cloned());
         world.take(Step::Restore);
@@ -399,6 +400,10 @@ fn a_restore_loses_no_history_and_keeps_nothing_that_either_side_would_not() {
     let merged = after_restore(excluding(vec!["own/".into()]), Some(shorter));
     assert_eq!((merged.keeps_values, merged.age_max_ms), (true, history::Settings::default().age_max_ms));
     assert_eq!(merged.excluded, ["own/".into(), "saved/".into()].into());
+
+    let aged = |age_max_ms| SettingsChange { age_max_ms: Some(age_max_ms), ..SettingsChange::default() };
+    assert_eq!(after_restore(excluding(vec!["own/".into()]), Some(aged(600_000))).age_max_ms, 600_000);
+    assert_eq!(after_restore(aged(900_000), Some(aged(600_000))).age_max_ms, 900_000);
 
     let on = SettingsChange::default;
     let off = || SettingsChange { keeps_values: Some(false), ..on() };

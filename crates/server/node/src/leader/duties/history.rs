@@ -29,6 +29,11 @@ pub(super) async fn begin(leader: &Leader) {
     if leader.store.clock.began_empty(leader.term) {
         propose(leader, history::Operation::KeepValuesIfNew).await;
         note_election(leader).await;
+    } else if leader.store.published().history().is_some() {
+        warn!(
+            "this cluster may be an upgraded one, so old values are not kept and nothing can be undone; turn them on \
+             with quorate operator history set"
+        );
     }
 }
 

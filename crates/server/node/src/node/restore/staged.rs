@@ -248,7 +248,10 @@ impl Staged {
 
     /// Takes a step with the records so far, which may be none.
     async fn take_step(&mut self) -> Result<(), RestoreError> {
-        self.reading.leave_out_since(self.handle.0.role.router().format_on_demand());
+        // This datacenter's format says nothing about a different one. There, what is too new fails the restore.
+        if !self.handle.is_remote(&self.datacenter) {
+            self.reading.leave_out_since(self.handle.0.role.router().format_on_demand());
+        }
         if let Some((_, delays)) = &mut self.migration {
             self.reading.continue_after_log();
             delays.add_to(&mut self.reading.step);
