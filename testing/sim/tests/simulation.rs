@@ -60,6 +60,13 @@ fn a_server_without_a_state_forwards_whole_answers() {
     assert!(output.status.success(), "{}", text(&output));
 }
 
+/// A server starts with entries that nobody was seen to commit, while an earlier leader is still in office.
+#[test]
+fn a_stale_leader_need_not_have_later_entries() {
+    let output = simulate(&["--feed", "--seed=961646835"]);
+    assert!(output.status.success(), "{}", text(&output));
+}
+
 /// Snapshots have no removals, so this also shows that subscribers get deltas.
 #[test]
 #[ignore = "it tests the simulator, so it is left to the long run"]

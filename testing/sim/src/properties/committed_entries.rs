@@ -19,10 +19,12 @@ impl CommittedEntries {
     /// Notes what a server knows to be committed. Returns the last newly seen entry.
     fn note(&mut self, server: &ServerView) -> Result<Option<LogId>, String> {
         let mut news = None;
+        // Before its first report, a server has term 0 in its status, but its real one is at least that of its entries.
+        let term = server.status.progress.committed.map_or(0, |id| id.term).max(server.status.term);
         for id in server.newly_committed().map(|entry| entry.id) {
             let seen = *self.committed.entry(id.index).or_insert_with(|| {
                 news = Some(id);
-                (id.term, server.status.term)
+                (id.term, term)
             });
             if seen.0 != id.term {
                 let index = id.index;
