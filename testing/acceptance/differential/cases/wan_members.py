@@ -2,7 +2,7 @@
 
 import tempfile
 
-from federation import OPEN, Json, Layout, await_answer, eventually, federated, fields, long_case, wan_address
+from federation import OPEN, Json, Layout, await_answer, eventually, federated, fields, fixed_release, long_case, wan_address
 from server import Server, free_port
 from story import Answer, Both, Side, case, exchange
 
@@ -26,7 +26,7 @@ def await_datacenters(agent: Both, count: int) -> None:
 
 def first_read(side: Side) -> object:
     # Unless a read is consistent, Consul's new leader may answer it before it has applied its log.
-    mode = "&consistent" if side.laws is None else ""
+    mode = "&consistent" if side.laws is None or fixed_release("s1") else ""
     answer = exchange(side, "GET", f"/v1/kv/a?dc=dc1&raw{mode}", None, None, False)
     return (answer.status, answer.body) if isinstance(answer, Answer) else str(answer)
 
