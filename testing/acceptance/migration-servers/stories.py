@@ -134,9 +134,11 @@ def a_rehearsal_finds_the_same_answers(stage: Stage, programs: Programs) -> None
     compared = f"rehearse -compare-addr={stage.consul[0].address}:8500"
     stage.expect(f"{compared} -back-addr={stage.consul[0].address}:8500", 1, "all of its data is replaced")
     ended = stage.migrate(f"{compared} -back-addr={scratch.address}:8500")
-    assert ended.returncode == 0 and len(re.findall(rf"config entries +{len(CONFIG_ENTRIES)} +0 +0", ended.stdout)) == 2, ended
+    # There is no way back to the old release, so only the way here is compared.
+    tables = len(re.findall(rf"config entries +{len(CONFIG_ENTRIES)} +0 +0", ended.stdout))
+    assert ended.returncode == 0 and tables == (1 if IS_OLD else 2), ended
     scratch.kill()
-    assert "In the way of going back: nothing" in stage.follow("Rehearse")
+    assert ("too old for this state" if IS_OLD else "In the way of going back: nothing") in stage.follow("Rehearse")
     for method in ("GET", "PUT"):
         assert request(stage.servers[0].address, method, "kv/data/0")[0] >= 500
     stage.await_ready()

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_json::is_blank;
+use quorate_state::is_virtual_ip_tag;
 use serde_json::Value;
 
 /// The fields that tell the entries of a list apart, whichever of them they have.
@@ -24,7 +25,7 @@ impl Comparison {
         let mut restored: BTreeMap<String, &Value> = restored.iter().map(|entry| (name(entry), entry)).collect();
         for entry in consul {
             let name = name(entry);
-            match restored.remove(&name).map(|restored| difference(entry, restored)) {
+            match restored.remove(&name).map(|restored| difference(entry, restored, own_fields(entry, restored))) {
                 _ if entry["ModifyIndex"].as_u64().or(entry["RaftIndex"]["ModifyIndex"].as_u64()) > Some(index) => {
                     self.changed += 1;
                 }
@@ -42,16 +43,25 @@ fn name(entry: &Value) -> String {
     parts.map(|part| format!("{part:?}")).collect::<Vec<_>>().join(" ")
 }
 
+/// The fields of an entry that may differ. Each program computes the hashes of ACL entries in its own way. And before 1.11,
+/// Consul has no virtual IPs: the restore assigns them, which is a write to the instance.
+fn own_fields(consul: &Value, restored: &Value) -> &'static [&'static str] {
+    let virtual_ips = |entry: &Value| {
+        let tags = entry["Service"]["TaggedAddresses"].as_object().into_iter().flat_map(|addresses| addresses.keys());
+        tags.filter(|tag| is_virtual_ip_tag(tag)).count()
+    };
+    if virtual_ips(restored) > virtual_ips(consul) { &["ModifyIndex"] } else { &["Hash"] }
+}
+
 /// The path of the first value that did not arrive. Releases differ in which fields they add, and which empty ones they show.
-fn difference(consul: &Value, restored: &Value) -> Option<String> {
+fn difference(consul: &Value, restored: &Value, skipped: &[&str]) -> Option<String> {
     match (consul, restored) {
         (Value::Object(fields), _) => {
-            // Each program computes the hashes of ACL entries in its own way.
-            let mut compared = fields.iter().filter(|(name, _)| *name != "Hash");
-            compared.find_map(|(name, value)| Some(format!(".{name}{}", difference(value, &restored[name])?)))
+            let mut compared = fields.iter().filter(|(name, _)| !skipped.contains(&name.as_str()));
+            compared.find_map(|(name, value)| Some(format!(".{name}{}", difference(value, &restored[name], skipped)?)))
         }
         (Value::Array(items), Value::Array(others)) if items.len() == others.len() => {
-            items.iter().zip(others).find_map(|(item, other)| difference(item, other))
+            items.iter().zip(others).find_map(|(item, other)| difference(item, other, skipped))
         }
         _ if consul == restored || (is_blank(consul) && is_blank(restored)) => None,
         // Consul shows times in its own zone.
@@ -89,5 +99,20 @@ mod tests {
         comparison.add(&consul, &restored, 9);
         assert_eq!((comparison.same, comparison.changed), (1, 2));
         assert_eq!(comparison.differences, [r#""wrong" differs in .Value.Tags"#, r#""lost" is missing"#]);
+    }
+
+    #[test]
+    fn a_new_virtual_ip_explains_only_a_new_index() {
+        let instance = |port: u16, tag: &str, index: u64| {
+            let service = json!({"Port": port, "TaggedAddresses": {tag: {}}, "ModifyIndex": index});
+            [json!({"ID": "out", "ModifyIndex": index, "Service": service})]
+        };
+        let mut comparison = Comparison::default();
+        for restored in
+            [instance(1, "consul-virtual:db", 10), instance(2, "consul-virtual", 10), instance(1, "lan", 10)]
+        {
+            comparison.add(&instance(1, "lan", 9), &restored, 9);
+        }
+        assert_eq!(comparison.differences, [r#""out" differs in .Service.Port"#, r#""out" differs in .ModifyIndex"#]);
     }
 }
