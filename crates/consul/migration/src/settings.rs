@@ -87,7 +87,7 @@ const LOCAL: &[&str] = &[
     "UseStreamingBackend",
     // The same, in Consul 1.8.
     "ACLAgentMasterToken ACLAgentToken ACLDisabledTTL ACLMasterToken ACLPolicyTTL ACLReplicationToken ACLRoleTTL",
-    "ACLToken CAFile CAPath CertFile EnableUI KeyFile TLSCipherSuites TLSPreferServerCipherSuites",
+    "ACLEnableTokenPersistence ACLToken CAFile CAPath CertFile EnableUI KeyFile TLSCipherSuites TLSPreferServerCipherSuites",
     "UIContentPath UIDir VerifyIncomingHTTPS",
     // Tuning.
     "ConsulCoordinate ConsulRaft ConsulServerHealth Gossip RPCClientTimeout RPCConfig RPCHandshakeTimeout RPCMax",
