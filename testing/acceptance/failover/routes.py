@@ -5,6 +5,7 @@ import http.client
 import json
 import re
 import urllib.parse
+from datetime import UTC, datetime
 from typing import Any
 
 from databases import SECONDS_MAX, Database, wait
@@ -65,6 +66,11 @@ class Client:
         return plan, ended
 
 
+def age_of(finding: dict) -> float:
+    """In seconds."""
+    return (datetime.now(UTC) - datetime.fromisoformat(finding["Since"])).total_seconds()
+
+
 def timeline(client: Client) -> str:
     """What the history says about the cluster."""
     events = client.agent.get(f"/v1/history/timeline?service={ALIAS}&kind=database&token={MANAGEMENT}")["Events"]
@@ -121,7 +127,7 @@ def planned_changes(stage: Stage, primary: Database, first: Database, second: Da
 
     second.run("STOP SLAVE")
     assert reader.finding("NotReplicating")["Server"] == second.key
-    wait(lambda: reader.finding("NotReplicating")["Since"] == reader.finding("NotReplicating")["Since"], "it has its time")
+    wait(lambda: age_of(reader.finding("NotReplicating")) > 2, "the finding keeps the time when it was first seen")
     assert "plan has changed" in operator.expect(409, "POST", "move", plan=confirmed, **move)
     assert "does not replicate" in reader.get("takeover", cluster=ALIAS, successor=second)["Refusal"]
     second.run("START SLAVE")
