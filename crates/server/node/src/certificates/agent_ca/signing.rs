@@ -216,7 +216,7 @@ async fn until_followers_commit(server: &Server) {
             sleep(FOLLOWERS_POLL).await;
         }
     };
-    let last_index = server.status().progress.last_log.map(|last| last.index);
+    let last_index = server.consensus.progress().last_log.map(|last| last.index);
     until_all(&|follower| follower.matched.map(|last| last.index) >= last_index).await;
     // Only a later request tells them of the commit.
     let stored = Some(Instant::now());
