@@ -8,7 +8,7 @@ use quorate_protocol::history::{
 };
 use quorate_protocol::{Body, Caller, Consistency, FORMAT_AUTOMATIC_MAX, Govern, Proposal, Reply};
 use quorate_state::history::{Conflict, SettingsChange, Undo};
-use quorate_state::{FORMAT_OF_HISTORY, Key, KeyOperation, KeyVerb, Operation};
+use quorate_state::{FORMAT_FIRST, FORMAT_OF_HISTORY, Key, KeyOperation, KeyVerb, Operation};
 use tokio::time::sleep;
 
 use crate::cluster::world::*;
@@ -150,4 +150,39 @@ async fn times_go_by_the_wall_clock_after_a_fast_one_was_corrected() {
     world.set_wall_back(Duration::from_hours(1));
     let report = undo(&world, mishap(&world).await).await;
     assert!(report.time_ms.abs_diff(world.node(1).host().wall.now_ms()) < 5_000);
+}
+
+async fn keeps_values(world: &World) -> bool {
+    match ask(world, HistoryRequest::Status).await {
+        Ok(HistoryReply::Status(status)) => status.settings.keeps_values,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_cluster_keeps_old_values_even_if_its_first_leader_activates_no_format() {
+    let mut world = World::start_with(|config, _| config.format_of_new_cluster = FORMAT_FIRST).await;
+    until("it can write", async || world.write(CLIENT, "early", "").await.is_ok()).await;
+    for server in SERVERS {
+        world.restart(server, |_, _| {}).await;
+    }
+    sleep(Duration::from_secs(60)).await;
+    assert!(keeps_values(&world).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_of_the_first_release_does_not_look_new_because_others_want_to_join() {
+    let mut world = World::start_with(|config, others| {
+        config.format_of_new_cluster = FORMAT_FIRST;
+        others.expected = usize::from(config.name == "n1");
+    })
+    .await;
+    until("it can write", async || world.write(1, "secret", "").await.is_ok()).await;
+    sleep(Duration::from_secs(60)).await;
+    for server in SERVERS {
+        world.restart(server, |_, others| others.expected = usize::from(server == 1)).await;
+    }
+    sleep(Duration::from_secs(60)).await;
+    assert_eq!(world.node(1).status().servers.len(), SERVERS.len());
+    assert!(!keeps_values(&world).await);
 }

@@ -30,10 +30,13 @@ pub(super) async fn run(leader: Leader) {
         if active >= newest {
             return;
         }
+        // The first release had one server, and nobody joins a single server in the first format.
+        let was_formed_by_several = active == FORMAT_FIRST && leader.server.status().servers.len() > 1;
         match leader.server.activate_format((active + 1, newest), Some(leader.term), wait).await {
             Ok(format) => {
                 info!(format, "all servers can read this format; it is used from now on");
-                super::history::begin(&leader).await;
+                let is_new = was_formed_by_several || leader.store.clock.began_empty(leader.term);
+                super::history::begin(&leader, is_new).await;
             }
             Err(NotActivated::TooOld { .. } | NotActivated::Silent { .. } | NotActivated::Joined) => {}
             Err(error) => warn!(%error, "activating a newer format failed and will be retried"),

@@ -23,10 +23,10 @@ pub(super) async fn run(leader: Leader) {
     }
 }
 
-/// Turns on old values in a cluster that was empty when this term began. In any other, somebody may count on a deleted
-/// secret being gone, so that is left to the operator.
-pub(super) async fn begin(leader: &Leader) {
-    if leader.store.clock.began_empty(leader.term) {
+/// Turns on old values in a cluster that is new. In any other, somebody may count on a deleted secret being gone, so that
+/// is left to the operator.
+pub(super) async fn begin(leader: &Leader, is_new: bool) {
+    if is_new {
         propose(leader, history::Operation::KeepValuesIfNew).await;
         note_election(leader).await;
     } else if leader.store.published().history().is_some() {

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use quorate_consensus::{Member, MembershipChange as Change, NodeId};
 use quorate_protocol::{FORMAT_OF_ZONES, Placement, ServerHealth};
-use quorate_state::{Autopilot, Format, Operation, SERVER_SERVICE, State};
+use quorate_state::{Autopilot, FORMAT_FIRST, Format, Operation, SERVER_SERVICE, State};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
@@ -45,11 +45,12 @@ pub(super) async fn run(leader: Leader) {
         let config = autopilot(&leader);
         let own = leader.local.id;
         let pool = pool_servers(&leader);
-        // While a format is being activated, nobody joins.
+        // While a format is being activated, nobody joins. A single server in the first format is about to do that.
         let joining = leader.server.joining.try_lock();
         let active = leader.store.published().format();
-        let format = joining.as_ref().map_or(Format::MAX, |_| active);
-        if joining.is_ok() {
+        let may_join = joining.is_ok() && (active > FORMAT_FIRST || servers.len() > 1);
+        let format = if may_join { active } else { Format::MAX };
+        if may_join {
             report_too_old(&pool, format, &mut too_old);
         }
         let moved = leader.server.router.peers().map(|peers| peers.moved()).unwrap_or_default();
