@@ -44,7 +44,7 @@ pub(super) async fn timeline(call: Call) -> Result<Outcome, Refused> {
         before: call.number("before")?,
         limit: call.number("limit")?.unwrap_or(LINES_DEFAULT),
     };
-    answer(call, HistoryRequest::Timeline(query)).await
+    Ok(scan(call, HistoryRequest::Timeline(query)))
 }
 
 /// Leaves out the kinds that would show what is behind a blocked path. No kinds stands for all.
@@ -75,7 +75,7 @@ fn kind(word: &str) -> Result<Kind, Refused> {
 
 pub(super) async fn key_versions(call: Call) -> Result<Outcome, Refused> {
     let key = whole_key(&call)?;
-    versions(call, Target::Key(key)).await
+    versions(call, Target::Key(key))
 }
 
 pub(super) async fn config_versions(call: Call) -> Result<Outcome, Refused> {
@@ -83,20 +83,20 @@ pub(super) async fn config_versions(call: Call) -> Result<Outcome, Refused> {
     let parts = rest.split_once('/').filter(|(_, name)| !name.is_empty());
     let (kind, name) = parts.ok_or_else(|| Refused::bad_request("Must provide both a kind and a name"))?;
     let kind = ConfigKind::parse(kind).map_err(Refused::bad_request)?.word().to_owned();
-    versions(call, Target::Config { kind, name: name.to_owned() }).await
+    versions(call, Target::Config { kind, name: name.to_owned() })
 }
 
-async fn versions(call: Call, target: Target) -> Result<Outcome, Refused> {
+fn versions(call: Call, target: Target) -> Result<Outcome, Refused> {
     let limit = call.number("limit")?.unwrap_or(VERSIONS_DEFAULT);
     let query = VersionsQuery { target, until: moment(&call)?, limit };
-    answer(call, HistoryRequest::Versions(query)).await
+    Ok(scan(call, HistoryRequest::Versions(query)))
 }
 
 pub(super) async fn as_of(call: Call) -> Result<Outcome, Refused> {
     let is_prefix = call.parameters.has("recurse");
     let key = if is_prefix { Key::from(&*call.rest()) } else { whole_key(&call)? };
     let moment = moment(&call)?.ok_or_else(|| Refused::bad_request("Missing parameter at"))?;
-    answer(call, HistoryRequest::AsOf(AsOfQuery { key, is_prefix, moment })).await
+    Ok(scan(call, HistoryRequest::AsOf(AsOfQuery { key, is_prefix, moment })))
 }
 
 pub(super) async fn undo(call: Call) -> Result<Outcome, Refused> {
@@ -106,6 +106,9 @@ pub(super) async fn undo(call: Call) -> Result<Outcome, Refused> {
         allows_partial: call.parameters.is_on("partial"),
         is_dry_run: call.parameters.is_on("dry-run"),
     };
+    if request.is_dry_run {
+        return Ok(scan(call, HistoryRequest::Undo(request)));
+    }
     answer(call, HistoryRequest::Undo(request)).await
 }
 
@@ -157,6 +160,17 @@ fn time_ms(call: &Call, name: &str) -> Result<Option<u64>, Refused> {
             "The parameter {name} must be {index}a time such as 2027-01-04T03:00:00Z, or how long ago, such as 15m"
         )))
     }
+}
+
+/// A scan may wait in a long queue. It is parked, so that it ends if its client goes away.
+fn scan(call: Call, request: HistoryRequest) -> Outcome {
+    Outcome::Parked(Box::pin(async {
+        match answer(call, request).await {
+            Ok(Outcome::Ready(reply)) => reply,
+            Ok(Outcome::Parked(reply)) => reply.await,
+            Err(refused) => refused.into_reply(),
+        }
+    }))
 }
 
 async fn answer(call: Call, request: HistoryRequest) -> Result<Outcome, Refused> {
