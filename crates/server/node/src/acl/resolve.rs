@@ -113,6 +113,16 @@ impl Acl {
         })
     }
 
+    /// Refuses if a caller's permissions are no longer those that its request was admitted with.
+    pub(crate) async fn check_unchanged(self: &Arc<Self>, admitted: &Permissions) -> Result<(), Refusal> {
+        if admitted.is_unlimited()
+            || self.permissions_in_state(admitted.caller()).await?.rules_digest() == admitted.rules_digest()
+        {
+            return Ok(());
+        }
+        Err(Refusal::denied("the token's rules changed while the request was waiting; try again"))
+    }
+
     /// The permissions of a caller on a server whose state is known to be fresh enough. `down_policy` has no say: it
     /// would filter everything out, and an empty answer says that there is nothing.
     pub(crate) async fn permissions_in_state(self: &Arc<Self>, caller: &Caller) -> Result<Permissions, Refusal> {

@@ -36,7 +36,8 @@ impl Workers {
     }
 
     /// Does expensive work for a request, on another thread once it has a permit. Refused if too many are waiting
-    /// for one, or if there is no memory left for the result.
+    /// for one, or if there is no memory left for the result. Take the state beforehand: a newer one may have what was
+    /// written after the caller's token was revoked.
     ///
     /// The future is boxed, so that the many requests that don't need it don't pay for its size.
     pub fn run<T: Send + 'static>(

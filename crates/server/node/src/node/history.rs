@@ -9,18 +9,18 @@ use quorate_protocol::history::{
     self, Failure, HistoryError, HistoryReply, HistoryRequest, HistoryStatus, Planned, UndoReport, UndoRequest,
 };
 use quorate_protocol::{Consistency, Permissions, Refusal, Reply};
-use quorate_state::history::{Author, Operation};
+use quorate_state::history::Operation;
 use quorate_state::{Operation as StateOperation, State};
 use tracing::info;
 
 use super::Node;
 use crate::routing::LeaderWait;
 
-/// Who waits for a scan. Undo has lanes of its own, because without ACLs all callers are the same.
+/// What a caller waits for. Undo has lanes of its own, because without ACLs all callers are the same.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Lane {
-    Read(Author),
-    Undo(Author),
+    Read,
+    Undo,
 }
 
 impl Node {
@@ -33,7 +33,7 @@ impl Node {
         wait: LeaderWait,
     ) -> Result<Reply, Refusal> {
         let freshness = self.role.ready(consistency, wait).await?;
-        let outcome = match self.answer_history(permissions.clone(), request.clone(), wait).await {
+        let outcome = match self.answer_history(permissions, request.clone(), wait).await {
             Ok(reply) => Ok(reply),
             Err(Failure::History(error)) => Err(error),
             Err(Failure::Refused(refusal)) => return Err(refusal),
@@ -43,53 +43,58 @@ impl Node {
 
     async fn answer_history(
         &self,
-        permissions: Permissions,
+        permissions: &Permissions,
         request: HistoryRequest,
         wait: LeaderWait,
     ) -> Result<HistoryReply, Failure> {
-        let lane = Lane::Read(permissions.author());
         Ok(match request {
             HistoryRequest::Timeline(query) => {
                 let key_access = self.acl.key_access();
-                HistoryReply::Timeline(self.scan(lane, move |state| query.run(state, &permissions, key_access)).await?)
+                let found = self.scan(Lane::Read, permissions, move |state, it| query.run(state, it, key_access));
+                HistoryReply::Timeline(found.await?)
             }
             HistoryRequest::Versions(query) => {
-                HistoryReply::Versions(self.scan(lane, move |state| query.run(state, &permissions)).await?)
+                HistoryReply::Versions(self.scan(Lane::Read, permissions, move |state, it| query.run(state, it)).await?)
             }
             HistoryRequest::AsOf(query) => {
-                HistoryReply::AsOf(self.scan(lane, move |state| query.run(state, &permissions)).await?)
+                HistoryReply::AsOf(self.scan(Lane::Read, permissions, move |state, it| query.run(state, it)).await?)
             }
             HistoryRequest::Status => self.history_status()?,
             HistoryRequest::Load => HistoryReply::Load(self.leader.ask_load(wait).await.map_err(Refusal::from)?),
-            HistoryRequest::Undo(request) => HistoryReply::Undo(self.undo(&permissions, request, wait).await?),
+            HistoryRequest::Undo(request) => HistoryReply::Undo(self.undo(permissions, request, wait).await?),
             HistoryRequest::Configure(change) => {
                 let settings = history::of(&self.store.published())?.settings().changed_by(&change);
                 settings.map_err(|invalid| HistoryError::Invalid(invalid.to_string()))?;
-                self.change_history(&permissions, Operation::Configure(change), wait).await?;
+                self.change_history(permissions, Operation::Configure(change), wait).await?;
                 self.history_status()?
             }
             HistoryRequest::Purge(prefix) => {
-                self.change_history(&permissions, Operation::Purge(prefix), wait).await?;
+                self.change_history(permissions, Operation::Purge(prefix), wait).await?;
                 self.history_status()?
             }
         })
     }
 
-    /// Scans the newest state on another thread, when it is the caller's turn.
+    /// Scans the newest state on another thread, when it is the caller's turn. A state that was taken on arrival would
+    /// hold memory for as long as the queue is. So the permissions are checked again instead, once the scan is over.
     async fn scan<T: Send + 'static>(
         &self,
         lane: Lane,
-        work: impl FnOnce(&State) -> Result<T, Failure> + Send + 'static,
+        permissions: &Permissions,
+        work: impl FnOnce(&State, &Permissions) -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
-        let permit = self.history_scans.take(lane).await.map_err(Refusal::from)?;
+        let permit = self.history_scans.take((lane, permissions.author())).await.map_err(Refusal::from)?;
         self.workers.account().check_room().map_err(Refusal::from)?;
         let store = Arc::clone(&self.store);
+        let admitted = permissions.clone();
         let scan = move || {
             // The scan goes on if the caller goes away, so the permit is its own.
             let _permit = permit;
-            work(&store.snapshot())
+            work(&store.snapshot(), &admitted)
         };
-        self.local.host.offload(scan).await.ok_or_else(Refusal::stopping)?
+        let found = self.local.host.offload(scan).await.ok_or_else(Refusal::stopping)?;
+        self.acl.check_unchanged(permissions).await?;
+        found
     }
 
     fn history_status(&self) -> Result<HistoryReply, HistoryError> {
@@ -105,11 +110,10 @@ impl Node {
         self.role.lead(wait).await.map_err(Refusal::from)?;
         let plan = {
             let request = request.clone();
-            let permissions = permissions.clone();
             let local = self.local.clone();
-            move |state: &State| request.plan(state, &permissions, local.site())
+            move |state: &State, permissions: &Permissions| request.plan(state, permissions, local.site())
         };
-        let (mut report, planned) = self.scan(Lane::Undo(permissions.author()), plan).await?;
+        let (mut report, planned) = self.scan(Lane::Undo, permissions, plan).await?;
         if !request.accepts(&report) {
             return Ok(report);
         }

@@ -12,6 +12,7 @@ pub(crate) mod restore;
 use std::sync::Arc;
 
 use quorate_protocol::Status;
+use quorate_state::Author;
 
 pub use self::encoded::Asker;
 pub(crate) use self::encoded::{read_request, serve_archive, serve_bytes, serve_pull};
@@ -52,7 +53,7 @@ pub(crate) struct Node {
     pub(crate) datacenters: Arc<Datacenters>,
     pub(crate) service_ca: Arc<ServiceIssuer>,
     pub(crate) doctor: Arc<Doctor>,
-    pub(crate) history_scans: FairQueue<history::Lane>,
+    pub(crate) history_scans: FairQueue<(history::Lane, Author)>,
     /// See [`Config::restore_step_bytes`](crate::Config::restore_step_bytes).
     pub(crate) restore_step_bytes: usize,
 }

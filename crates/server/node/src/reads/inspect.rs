@@ -17,18 +17,14 @@ impl Reads {
         wait: LeaderWait,
     ) -> Result<Reply, Refusal> {
         let freshness = self.role.require_server()?.ready(consistency, wait).await?;
-        let store = self.store.clone();
+        let state = self.store.snapshot();
         let is_shown = self.key_filter(permissions.clone());
         let found = match inspect.clone() {
-            Inspect::Keys(search) => {
-                Inspected::Keys(self.workers.run(move || search.run(&store.snapshot(), is_shown)).await??)
-            }
-            Inspect::Locks => {
-                Inspected::Locks(self.workers.run(move || inspect::locks(&store.snapshot(), is_shown)).await?)
-            }
+            Inspect::Keys(search) => Inspected::Keys(self.workers.run(move || search.run(&state, is_shown)).await??),
+            Inspect::Locks => Inspected::Locks(self.workers.run(move || inspect::locks(&state, is_shown)).await?),
             Inspect::Access(query) => Inspected::Access(self.acl.explain(permissions, *query).await?),
             Inspect::LoginMethods if self.acl.config().is_none() => return Err(Refusal::AclsDisabled),
-            Inspect::LoginMethods => Inspected::LoginMethods(inspect::login_methods(&store.published())),
+            Inspect::LoginMethods => Inspected::LoginMethods(inspect::login_methods(&state)),
         };
         Ok(Reply::Inspected(found.into(), freshness))
     }

@@ -71,15 +71,15 @@ impl Writes {
                 return Ok(txn.read(&self.store.published(), freshness));
             }
             // Trees may be large, and their size is not known in advance.
-            let store = self.store.clone();
+            let state = self.store.snapshot();
             let txn = txn.clone();
-            return self.workers.run(move || txn.read(&store.snapshot(), freshness)).await;
+            return self.workers.run(move || txn.read(&state, freshness)).await;
         }
         if !txn.is_understood() || txn.may_read_much() {
             self.role.ready(Consistency::Default, wait).await?;
-            let store = self.store.clone();
+            let state = self.store.snapshot();
             let txn = txn.clone();
-            let errors = self.workers.run(move || txn.errors_before(&store.snapshot())).await?;
+            let errors = self.workers.run(move || txn.errors_before(&state)).await?;
             if !errors.is_empty() {
                 return Ok(TxnAnswer::new(Err(errors), None));
             }

@@ -52,16 +52,16 @@ impl Reads {
 
     /// Runs a query on this datacenter's state, which must be fresh enough. Also says whether instances were left out.
     pub(crate) async fn run_query(
-        self: &Arc<Self>,
+        &self,
         query: Arc<PreparedQuery>,
         execute: &Execute,
         permissions: Permissions,
     ) -> Result<(Arc<Execution>, bool), Refusal> {
-        let is_long = is_health_long(&self.store.published(), execute.reach(&query), &query.selector.service);
-        let there = self.clone();
+        let state = self.store.snapshot();
+        let is_long = is_health_long(&state, execute.reach(&query), &query.selector.service);
         let execute = execute.clone();
         let seed = self.local.host.random.number();
-        let run = move || run(&execute, &query, &there.store.snapshot(), seed, &permissions);
+        let run = move || run(&execute, &query, &state, seed, &permissions);
         self.workers.run_if_long(is_long, run).await?
     }
 
@@ -88,10 +88,11 @@ impl Reads {
     }
 
     pub(crate) async fn resolve_query(self: &Arc<Self>, name: &str) -> Result<Option<Arc<PreparedQuery>>, Refusal> {
-        let is_long = self.templates.is_long(&self.store.published(), name);
+        let state = self.store.snapshot();
+        let is_long = self.templates.is_long(&state, name);
         let there = self.clone();
         let name = name.to_owned();
-        let resolve = move || there.templates.resolve(&there.store.snapshot(), &name);
+        let resolve = move || there.templates.resolve(&state, &name);
         self.workers.run_if_long(is_long, resolve).await?.map_err(Refusal::Other)
     }
 
