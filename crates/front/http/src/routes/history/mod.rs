@@ -18,6 +18,7 @@ use quorate_state::{Key, quote};
 use self::view::{AnyView, SettingsBody};
 use super::Action;
 use crate::call::{Call, DECODE_FAILED};
+use crate::query::known::kind_of;
 use crate::reply::{Outcome, Refused};
 use crate::rules::BLOCKED;
 
@@ -100,6 +101,10 @@ pub(super) async fn as_of(call: Call) -> Result<Outcome, Refused> {
 }
 
 pub(super) async fn undo(call: Call) -> Result<Outcome, Refused> {
+    // A misspelt `dry-run` or `prefix` would change more than was meant.
+    if call.parameters.iter().any(|(name, _)| kind_of(&name).is_none()) {
+        return Err(Refused::bad_request("Unknown parameter; an undo takes prefix, partial and dry-run"));
+    }
     let index = call.rest_text().parse().map_err(|_| Refused::bad_request("The index must be a whole number"))?;
     let request = UndoRequest {
         undo: Undo { index, prefix: call.parameters.first_bytes("prefix").into() },
