@@ -3,8 +3,10 @@
 
 use crate::apply::Outcome;
 use crate::effects::Effects;
-use crate::history::{History, Horizon};
-use crate::{FORMAT_NEWEST, FORMAT_OF_HISTORY, FORMAT_OF_MESH, FORMAT_OF_VIRTUAL_IPS, Format, State, Topic};
+use crate::history::{History, Horizon, Settings};
+use crate::{
+    FORMAT_FIRST, FORMAT_NEWEST, FORMAT_OF_HISTORY, FORMAT_OF_MESH, FORMAT_OF_VIRTUAL_IPS, Format, State, Topic,
+};
 
 impl State {
     /// Raises the active format; an older one changes nothing. A server that doesn't know the format never gets here,
@@ -26,7 +28,12 @@ impl State {
         }
         if before < FORMAT_OF_HISTORY && format >= FORMAT_OF_HISTORY {
             let horizon = Horizon { index: self.header.index, time_ms: effects.wall_ms };
-            self.history = Some(History::starting_at(horizon).into());
+            let mut history = History::starting_at(horizon);
+            // Only a new cluster comes here straight from the first format. In any other, somebody may count on a
+            // deleted secret being gone.
+            let keeps_values = before == FORMAT_FIRST && self.header.restored == 0;
+            history.configure(Settings { keeps_values, ..Settings::default() });
+            self.history = Some(history.into());
         }
         Ok(())
     }

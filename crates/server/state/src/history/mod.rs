@@ -42,7 +42,7 @@ pub enum Operation {
     Note(Event),
     /// Do nothing. Like every command, it moves the clock, which expires old changes.
     Expire,
-    /// Keep old values from now on, unless a snapshot was restored.
+    /// Keep old values from now on, unless a snapshot was restored. Nothing proposes it any more, but logs have it.
     KeepValuesIfNew,
 }
 

@@ -430,3 +430,14 @@ fn a_private_key_in_a_config_entry_is_never_kept() {
         assert!(matches!(newest, Some(history::Event::Config { old, .. }) if old.is_some() == is_kept));
     }
 }
+
+#[test]
+fn the_command_that_begins_a_new_clusters_history_also_turns_on_old_values() {
+    for (formats, is_new) in [(&[FORMAT_OF_HISTORY][..], true), (&[FORMAT_OF_HISTORY - 1, FORMAT_OF_HISTORY], false)] {
+        let mut state = State::new();
+        for (index, format) in (1..).zip(formats) {
+            state.apply(index, Command::new(1, Operation::ActivateFormat(*format)), &mut Changes::default());
+        }
+        assert_eq!(state.history().unwrap().settings().keeps_values, is_new);
+    }
+}

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_state::FORMAT_FIRST;
+use quorate_protocol::ProposeError;
+use quorate_state::{FORMAT_FIRST, FORMAT_OF_HISTORY, Format};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
@@ -20,7 +21,6 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// A cluster in the first format is new, or comes from the release that reads no other. Either way there is no release to
 /// go back to, so it takes the newest format of all.
 pub(super) async fn run(leader: Leader) {
-    let wait = leader.server.router.timeouts().leader_wait;
     let mut pause = PAUSE_MIN;
     loop {
         let active = leader.store.published().format();
@@ -30,13 +30,10 @@ pub(super) async fn run(leader: Leader) {
         if active >= newest {
             return;
         }
-        // The first release had one server, and nobody joins a single server in the first format.
-        let was_formed_by_several = active == FORMAT_FIRST && leader.server.status().servers.len() > 1;
-        match leader.server.activate_format((active + 1, newest), Some(leader.term), wait).await {
+        match activate(&leader, active, newest).await {
             Ok(format) => {
                 info!(format, "all servers can read this format; it is used from now on");
-                let is_new = was_formed_by_several || leader.store.clock.began_empty(leader.term);
-                super::history::begin(&leader, is_new).await;
+                super::history::begin(&leader).await;
             }
             Err(NotActivated::TooOld { .. } | NotActivated::Silent { .. } | NotActivated::Joined) => {}
             Err(error) => warn!(%error, "activating a newer format failed and will be retried"),
@@ -44,4 +41,22 @@ pub(super) async fn run(leader: Leader) {
         sleep(pause).await;
         pause = PAUSE_MAX.min(pause * 4);
     }
+}
+
+async fn activate(leader: &Leader, active: Format, newest: Format) -> Result<Format, NotActivated> {
+    let wait = leader.server.router.timeouts().leader_wait;
+    let up_to = |newest| leader.server.activate_format((active + 1, newest), Some(leader.term), wait);
+    // A history that begins straight from the first format keeps old values.
+    if active == FORMAT_FIRST && newest >= FORMAT_OF_HISTORY && !is_new(leader)? {
+        up_to(FORMAT_OF_HISTORY - 1).await?;
+    }
+    up_to(newest).await
+}
+
+/// Whether a cluster in the first format is new. The first release had one server, and nobody joins a single server in
+/// that format.
+fn is_new(leader: &Leader) -> Result<bool, ProposeError> {
+    // The term's clock learns what it began with from its first timestamp.
+    leader.server.timestamp()?;
+    Ok(leader.server.status().servers.len() > 1 || leader.store.clock.began_empty(leader.term))
 }

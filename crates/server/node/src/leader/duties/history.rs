@@ -23,18 +23,15 @@ pub(super) async fn run(leader: Leader) {
     }
 }
 
-/// Turns on old values in a cluster that is new. In any other, somebody may count on a deleted secret being gone, so that
-/// is left to the operator.
-pub(super) async fn begin(leader: &Leader, is_new: bool) {
-    if is_new {
-        propose(leader, history::Operation::KeepValuesIfNew).await;
-        note_election(leader).await;
-    } else if leader.store.published().history().is_some() {
+/// Follows the activation of a format, with which the history may have begun.
+pub(super) async fn begin(leader: &Leader) {
+    if leader.store.published().history().is_some_and(|history| !history.settings().keeps_values) {
         warn!(
             "this cluster may be an upgraded one, so old values are not kept and nothing can be undone; turn them on \
              with quorate operator history set"
         );
     }
+    note_election(leader).await;
 }
 
 async fn note_election(leader: &Leader) {
