@@ -243,3 +243,30 @@ fn a_plan_names_what_an_undo_leaves_as_it_is() {
     assert!(plan.contains("to go with its session") && plan.contains("also changed nodes, services"), "{plan}");
     assert_eq!(agent.tell(&["kv", "get", "-recurse", "app/"], b""), "app/size:1\n");
 }
+
+#[test]
+fn a_checks_output_is_kept_without_tokens_and_can_be_forgotten() {
+    const SECRET: &str = "11111111-0000-4000-8000-000000000000";
+    let acl = format!(r#"-hcl=acl {{ enabled = true, tokens {{ initial_management = "{SECRET}" }} }}"#);
+    let agent = Agent::start_in_memory(&[&acl]);
+    let token = format!("-token={SECRET}");
+    let output = || events(&agent, &[&token, "-node=n", "-kind=health"]).last().unwrap()["Output"].clone();
+    agent.tell(&["acl", "token", "read", "-self", &token], b"");
+    register(&agent, "critical", &format!("GET /up?token=foreign&x: anonymous may not, \"{SECRET}\" may"));
+    assert_eq!(output(), "GET /up?token=<hidden>&x: anonymous may not, \"<hidden>\" may");
+    // The limit on its length falls within the secret.
+    let long = "x".repeat(1_000);
+    register(&agent, "warning", &format!("{long} {SECRET}"));
+    assert_eq!(output(), format!("{long} <hidden>"));
+    agent.tell(&["operator", "history", "set", "-keep-values=false", &token], b"");
+    assert_eq!(output(), "");
+}
+
+#[test]
+fn an_undo_with_a_misspelt_parameter_changes_nothing() {
+    let agent = Agent::start_in_memory(&[]);
+    put(&agent, "/v1/kv/a", &json!(1));
+    let answer = agent.ask("PUT", &format!("/v1/history/undo/{}?dryrun", last_index(&agent, "key")), "");
+    assert!(answer.contains(" 400 ") && answer.contains("Unknown parameter"), "{answer}");
+    assert_eq!(agent.tell(&["kv", "get", "a"], b""), "1\n");
+}

@@ -6,7 +6,7 @@ use crate::apply::Outcome;
 use crate::effects::{Aspect, Effects};
 use crate::history::{Event, LockLoss};
 use crate::tables::fold;
-use crate::{Check, CheckStatus, Stamp, State, Topic};
+use crate::{ANONYMOUS_TOKEN, Check, CheckStatus, SecretDigest, Stamp, State, Topic};
 
 impl State {
     /// Writes a check of an existing node, or of an existing service on it. If the check is critical, the sessions that
@@ -29,7 +29,7 @@ impl State {
         }
         check.stamp = Stamp { created: effects.index, modified: effects.index };
         let old = self.check(&check.node, &check.id);
-        note_status(&check, old.map(|old| old.status), Some(check.status), effects);
+        self.note_status(&check, old.map(|old| old.status), Some(check.status), effects);
         if let Some(old) = old {
             if same(&check, old) {
                 return Ok(());
@@ -46,7 +46,7 @@ impl State {
     pub(super) fn set_check_status(&mut self, old: &Check, status: CheckStatus, effects: &mut Effects) {
         if old.status != status {
             let check = Check { status, stamp: Stamp { modified: effects.index, ..old.stamp }, ..old.clone() };
-            note_status(&check, Some(old.status), Some(status), effects);
+            self.note_status(&check, Some(old.status), Some(status), effects);
             self.touch_check(old, effects);
             self.touch_check(&check, effects);
             self.catalog.put_check(Arc::new(check));
@@ -57,7 +57,7 @@ impl State {
     pub(super) fn remove_check(&mut self, node: &str, id: &str, effects: &mut Effects) {
         let Some(check) = self.check(node, id).cloned() else { return };
         self.touch_check(&check, effects);
-        note_status(&check, Some(check.status), None, effects);
+        self.note_status(&check, Some(check.status), None, effects);
         self.catalog.remove_check(node, id);
         self.end_sessions_depending_on(node, id, LockLoss::check_removed, effects);
     }
@@ -79,12 +79,15 @@ impl State {
             self.touch_instance(service, Aspect::Checks, effects);
         }
     }
-}
 
-/// Adds a new status to the history. A check that doesn't exist counts as passing.
-fn note_status(check: &Check, from: Option<CheckStatus>, to: Option<CheckStatus>, effects: &mut Effects) {
-    if from.unwrap_or(CheckStatus::Passing) != to.unwrap_or(CheckStatus::Passing) {
-        effects.note(|| Event::of_check(check, from, to));
+    /// Adds a new status to the history. A check that doesn't exist counts as passing.
+    fn note_status(&self, check: &Check, from: Option<CheckStatus>, to: Option<CheckStatus>, effects: &mut Effects) {
+        let is_secret = |word: &str| {
+            self.token_by_secret(&SecretDigest::of(word)).is_some_and(|token| token.accessor != ANONYMOUS_TOKEN)
+        };
+        if from.unwrap_or(CheckStatus::Passing) != to.unwrap_or(CheckStatus::Passing) {
+            effects.note(|| Event::of_check(check, from, to, is_secret));
+        }
     }
 }
 

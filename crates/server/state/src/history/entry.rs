@@ -25,6 +25,23 @@ fn clipped(text: &str) -> String {
     text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned()
 }
 
+/// The start of a check's output, without the secrets of tokens. The output of an HTTP check quotes its URL, which may
+/// also have a token that this datacenter doesn't know.
+fn without_secrets(output: &str, is_secret: impl Fn(&str) -> bool) -> String {
+    let is_separator = |character: char| !character.is_ascii_alphanumeric() && !"-_".contains(character);
+    let mut kept = String::new();
+    for piece in output.split_inclusive(is_separator) {
+        if kept.len() >= TEXT_BYTES_MAX {
+            break;
+        }
+        let word = piece.trim_end_matches(is_separator);
+        let is_hidden = !word.is_empty() && (kept.ends_with("token=") || is_secret(word));
+        kept.push_str(if is_hidden { "<hidden>" } else { word });
+        kept.push_str(&piece[word.len()..]);
+    }
+    clipped(&kept)
+}
+
 /// Who has asked for a command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Author {
@@ -303,6 +320,13 @@ impl What {
         (ENTRY_BYTES + first.len() + second.len() + rest) as u64
     }
 
+    /// A copy without a check's output; `None` if there is none.
+    pub(super) fn without_output(&self) -> Option<Self> {
+        let Some(Event::Check(check)) = self.event() else { return None };
+        let without = || Event::Check(CheckChange { output: String::new(), ..check.clone() });
+        (!check.output.is_empty()).then(|| Self::Event(without().into()))
+    }
+
     /// A copy without the old value; `None` if there is none.
     pub fn without_value(&self) -> Option<Self> {
         match (self, self.event()) {
@@ -380,7 +404,12 @@ impl Event {
         Self::Instance { node: service.node.clone(), id: service.id.clone(), service: service.name.clone(), action }
     }
 
-    pub(crate) fn of_check(check: &Check, from: Option<CheckStatus>, to: Option<CheckStatus>) -> Self {
+    pub(crate) fn of_check(
+        check: &Check,
+        from: Option<CheckStatus>,
+        to: Option<CheckStatus>,
+        is_secret: impl Fn(&str) -> bool,
+    ) -> Self {
         Self::Check(CheckChange {
             node: check.node.clone(),
             id: clipped(&check.id),
@@ -388,7 +417,7 @@ impl Event {
             service: check.service_name.clone(),
             from,
             to,
-            output: clipped(&check.output),
+            output: without_secrets(&check.output, is_secret),
         })
     }
 }

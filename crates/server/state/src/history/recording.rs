@@ -87,9 +87,9 @@ impl History {
         events
     }
 
-    /// Forgets all old values.
+    /// Forgets all old values, and the outputs of checks.
     pub(crate) fn forget_values(&mut self) {
-        let without_value = |entry: &Entry| match entry.what.without_value() {
+        let without_value = |entry: &Entry| match entry.what.without_value().or_else(|| entry.what.without_output()) {
             Some(what) => Verdict::Replace(Entry { what, ..*entry }),
             None => Verdict::Keep,
         };
