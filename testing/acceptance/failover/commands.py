@@ -375,8 +375,8 @@ def every_command(stage: Stage, *databases: Database) -> None:
     for part in *parts, forget_and_elect:
         part(do, *databases)
     stage.count(replace_primaries(do, *databases), may_lose=False)
-    listed = set(re.findall(r"^  ([a-z-]+)  ", "\n".join(do("help")), re.MULTILINE))
-    assert listed == do.used - {"help"}, f"not run: {listed - do.used}"
+    listed = set(re.findall(r"^  ([a-z-]+) ", "\n".join(do("help")), re.MULTILINE))
+    assert listed == do.used - {"help"}, f"not run: {listed - do.used}; not listed: {do.used - listed}"
     stage.counts = f"{len(listed)} commands; {stage.counts}"
 
 
