@@ -18,7 +18,6 @@ use quorate_state::{Key, quote};
 use self::view::{AnyView, SettingsBody};
 use super::Action;
 use crate::call::{Call, DECODE_FAILED};
-use crate::query::known::kind_of;
 use crate::reply::{Outcome, Refused};
 use crate::rules::BLOCKED;
 
@@ -29,6 +28,9 @@ pub(super) const LOAD: Action = Action::Do(|call| Box::pin(answer(call, HistoryR
 const LINES_DEFAULT: usize = 100;
 /// How many versions an answer has by default. Each may be as large as a value.
 const VERSIONS_DEFAULT: usize = 20;
+/// An undo's own parameters, and those that a client may add to any request.
+const UNDO_PARAMETERS: [&str; 10] =
+    ["prefix", "partial", "dry-run", "dc", "token", "pretty", "stale", "consistent", "ns", "partition"];
 
 pub(super) async fn timeline(call: Call) -> Result<Outcome, Refused> {
     let parameters = &call.parameters;
@@ -102,7 +104,7 @@ pub(super) async fn as_of(call: Call) -> Result<Outcome, Refused> {
 
 pub(super) async fn undo(call: Call) -> Result<Outcome, Refused> {
     // A misspelt `dry-run` or `prefix` would change more than was meant.
-    if call.parameters.iter().any(|(name, _)| kind_of(&name).is_none()) {
+    if call.parameters.iter().any(|(name, _)| !UNDO_PARAMETERS.contains(&&*name)) {
         return Err(Refused::bad_request("Unknown parameter; an undo takes prefix, partial and dry-run"));
     }
     let index = call.rest_text().parse().map_err(|_| Refused::bad_request("The index must be a whole number"))?;
