@@ -246,18 +246,30 @@ fn a_plan_names_what_an_undo_leaves_as_it_is() {
 
 #[test]
 fn a_checks_output_is_kept_without_tokens_and_can_be_forgotten() {
-    const SECRET: &str = "11111111-0000-4000-8000-000000000000";
+    const SECRET: &str = "s3/cr+et%41=";
+    const FOREIGN: &str = "11111111-0000-4000-8000-000000000000";
     let acl = format!(r#"-hcl=acl {{ enabled = true, tokens {{ initial_management = "{SECRET}" }} }}"#);
     let agent = Agent::start_in_memory(&[&acl]);
     let token = format!("-token={SECRET}");
     let output = || events(&agent, &[&token, "-node=n", "-kind=health"]).last().unwrap()["Output"].clone();
     agent.tell(&["acl", "token", "read", "-self", &token], b"");
-    register(&agent, "critical", &format!("GET /up?token=foreign&x: anonymous may not, \"{SECRET}\" may"));
-    assert_eq!(output(), "GET /up?token=<hidden>&x: anonymous may not, \"<hidden>\" may");
-    // The limit on its length falls within the secret.
-    let long = "x".repeat(1_000);
-    register(&agent, "warning", &format!("{long} {SECRET}"));
-    assert_eq!(output(), format!("{long} <hidden>"));
+    let long = "x".repeat(1_010);
+    let cases = [
+        (format!("anonymous may not, \"{SECRET}\" may"), "anonymous may not, \"<hidden>\" may".to_owned()),
+        ("GET /s3%2Fcr%2Bet%2541%3D/up".to_owned(), "GET /<hidden>/up".to_owned()),
+        (
+            "GET /up?Token=a/b&x Bearer c.d failed".to_owned(),
+            "GET /up?Token=<hidden>&x Bearer <hidden> failed".to_owned(),
+        ),
+        (format!("X-Consul-Token: {FOREIGN}"), "X-Consul-Token: 11111111-<hidden>".to_owned()),
+        // The limit on its length falls within the secret.
+        (format!("{long}xxxxx {SECRET}"), format!("{long}xxxxx <hidden>")),
+        (format!("{long} {FOREIGN}"), format!("{long} 11111111-<hid")),
+    ];
+    for ((written, kept), status) in cases.iter().zip(["critical", "warning"].iter().cycle()) {
+        register(&agent, status, written);
+        assert_eq!(output(), **kept);
+    }
     agent.tell(&["operator", "history", "set", "-keep-values=false", &token], b"");
     assert_eq!(output(), "");
 }
@@ -266,7 +278,9 @@ fn a_checks_output_is_kept_without_tokens_and_can_be_forgotten() {
 fn an_undo_with_a_misspelt_parameter_changes_nothing() {
     let agent = Agent::start_in_memory(&[]);
     put(&agent, "/v1/kv/a", &json!(1));
-    let answer = agent.ask("PUT", &format!("/v1/history/undo/{}?dryrun", last_index(&agent, "key")), "");
-    assert!(answer.contains(" 400 ") && answer.contains("Unknown parameter"), "{answer}");
+    for parameter in ["dryrun", "rehearsal", "path=b/"] {
+        let answer = agent.ask("PUT", &format!("/v1/history/undo/{}?{parameter}", last_index(&agent, "key")), "");
+        assert!(answer.contains(" 400 ") && answer.contains("Unknown parameter"), "{answer}");
+    }
     assert_eq!(agent.tell(&["kv", "get", "a"], b""), "1\n");
 }

@@ -1,26 +1,14 @@
 //! What the audit log and the request log may show of a request.
 //!
 //! Parameters are shown only if they are [known](crate::query::known), and their values only if they fit their kind.
-//! Names and other text have to be shown, so they pass through [`Redactor::text`]. Secrets of tokens are UUIDs, except
-//! for those in a configuration. So a UUID is shown only if the agent knows that it is no secret.
-
-use std::ops::Range;
+//! Names and other text have to be shown, so they pass through [`Redactor::text`].
 
 use quorate_node::{AgentToken, Handle};
+use quorate_state::redact::{HIDDEN, Secrets};
 use uuid::Uuid;
-use uuid::fmt::Hyphenated;
 
 use crate::path;
 use crate::query::known::Kind;
-
-/// What replaces a secret.
-pub(crate) const HIDDEN: &str = "<hidden>";
-
-/// How much is shown of a UUID that may be a secret. That tells ids apart, and leaves 90 random bits unknown.
-const ID_PREFIX_BYTES: usize = "01234567-".len();
-
-/// What follows one of these is a secret, as in `/v1/kv/a&token=…` or `?raw=?token=…`.
-const MARKS: [&str; 4] = ["token=", "secret=", "secretid=", "bearer "];
 
 /// What can follow `/v1/acl/` without a token after it. Older versions of the API put secrets there, as in
 /// `/v1/acl/info/TOKEN`, and people mistake a token's secret for its accessor.
@@ -63,9 +51,7 @@ pub(crate) struct Redactor<'a> {
 
 impl<'a> Redactor<'a> {
     pub(crate) fn new(tokens: &'a dyn Tokens) -> Self {
-        let mut own_secrets = tokens.own_secrets();
-        own_secrets.retain(|secret| !secret.is_empty());
-        Self { tokens, own_secrets }
+        Self { tokens, own_secrets: tokens.own_secrets() }
     }
 
     /// A percent-encoded path.
@@ -94,49 +80,10 @@ impl<'a> Redactor<'a> {
         }
     }
 
-    /// Any text. Secrets are found however often they were percent-encoded.
+    /// Any text.
     pub(crate) fn text(&self, text: &str) -> String {
-        let (decoded, starts) = fully_decoded(text.as_bytes());
-        let mut shown = String::new();
-        let mut at = 0;
-        let mut copied = 0;
-        while at < decoded.len() {
-            let Some(secret) = self.secret_at(&decoded, at) else {
-                at += 1;
-                continue;
-            };
-            shown.push_str(&text[copied..text.floor_char_boundary(starts[secret.start]).max(copied)]);
-            shown.push_str(HIDDEN);
-            (copied, at) = (text.ceil_char_boundary(starts[secret.end]), secret.end);
-        }
-        shown + &text[copied..]
-    }
-
-    /// What to hide if a secret, or the mark of one, starts here.
-    fn secret_at(&self, text: &[u8], at: usize) -> Option<Range<usize>> {
-        let rest = &text[at..];
-        let starts_with =
-            |mark: &&str| rest.get(..mark.len()).is_some_and(|it| it.eq_ignore_ascii_case(mark.as_bytes()));
-        if let Some(mark) = MARKS.into_iter().find(starts_with) {
-            let value = &rest[mark.len()..];
-            let word = value.iter().position(|byte| b"&/".contains(byte)).unwrap_or(value.len());
-            // Only a secret in a configuration can contain a slash.
-            let own = self.own_secrets.iter().filter(|secret| value.starts_with(secret.as_bytes())).map(String::len);
-            let start = at + mark.len();
-            return Some(start..start + own.fold(word, usize::max));
-        }
-        // A configuration may have a secret such as `root`, which is no reason to hide the key `roots`.
-        let is_edge = |byte: Option<&u8>| !byte.is_some_and(u8::is_ascii_alphanumeric);
-        let is_here = |secret: &&String| {
-            rest.starts_with(secret.as_bytes())
-                && (secret.len() >= Hyphenated::LENGTH || is_edge(text[..at].last()) && is_edge(rest.get(secret.len())))
-        };
-        if let Some(length) = self.own_secrets.iter().filter(is_here).map(String::len).max() {
-            return Some(at..at + length);
-        }
-        let candidate = rest.get(..Hyphenated::LENGTH).filter(|it| it[ID_PREFIX_BYTES - 1] == b'-')?;
-        let id = Uuid::try_parse_ascii(candidate).ok()?;
-        (!self.tokens.is_public(id)).then_some(at + ID_PREFIX_BYTES..at + Hyphenated::LENGTH)
+        let chosen = self.own_secrets.iter().map(String::as_str).collect();
+        Secrets { chosen, is_public: &|id| self.tokens.is_public(id), value_ends: b"&/" }.hide(text, text.len())
     }
 
     fn is_accessor(&self, text: &str) -> bool {
@@ -148,26 +95,6 @@ impl<'a> Redactor<'a> {
 fn is_setting(value: &str) -> bool {
     ["t", "f", "true", "false"].iter().any(|word| value.eq_ignore_ascii_case(word))
         || value.chars().all(|c| c.is_ascii_digit() || "+-.nuµmsh".contains(c))
-}
-
-/// Decodes percent escapes until none is left. Also returns where each byte starts in the input, and the input's end.
-fn fully_decoded(raw: &[u8]) -> (Vec<u8>, Vec<usize>) {
-    let mut decoded = Vec::with_capacity(raw.len());
-    let mut starts = Vec::with_capacity(raw.len() + 1);
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    for (at, byte) in raw.iter().enumerate() {
-        decoded.push(*byte);
-        starts.push(at);
-        while let [.., b'%', high, low] = decoded[..]
-            && let (Some(high), Some(low)) = (digit(high), digit(low))
-        {
-            decoded.truncate(decoded.len() - "%00".len());
-            decoded.push((high * 16 + low) as u8);
-            starts.truncate(decoded.len());
-        }
-    }
-    starts.push(raw.len());
-    (decoded, starts)
 }
 
 #[cfg(test)]

@@ -1,11 +1,12 @@
 //! Logs each request at the level DEBUG, without the secrets in its URL.
 
 use hyper::{Request, StatusCode, Uri};
+use quorate_state::redact::HIDDEN;
 use tokio::time::Instant;
 
 use crate::query::Parameters;
 use crate::query::known::kind_of;
-use crate::redact::{HIDDEN, Redactor, Tokens};
+use crate::redact::{Redactor, Tokens};
 use crate::routes::pattern_length;
 use crate::stream::{ClientAddress, Peer};
 

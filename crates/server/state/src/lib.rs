@@ -24,6 +24,7 @@ mod placeholder;
 mod query;
 mod record;
 mod records;
+pub mod redact;
 mod response;
 mod state;
 mod tables;

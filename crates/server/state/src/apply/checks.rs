@@ -6,7 +6,7 @@ use crate::apply::Outcome;
 use crate::effects::{Aspect, Effects};
 use crate::history::{Event, LockLoss};
 use crate::tables::fold;
-use crate::{ANONYMOUS_TOKEN, Check, CheckStatus, SecretDigest, Stamp, State, Topic};
+use crate::{Check, CheckStatus, Stamp, State, Topic};
 
 impl State {
     /// Writes a check of an existing node, or of an existing service on it. If the check is critical, the sessions that
@@ -82,11 +82,8 @@ impl State {
 
     /// Adds a new status to the history. A check that doesn't exist counts as passing.
     fn note_status(&self, check: &Check, from: Option<CheckStatus>, to: Option<CheckStatus>, effects: &mut Effects) {
-        let is_secret = |word: &str| {
-            self.token_by_secret(&SecretDigest::of(word)).is_some_and(|token| token.accessor != ANONYMOUS_TOKEN)
-        };
         if from.unwrap_or(CheckStatus::Passing) != to.unwrap_or(CheckStatus::Passing) {
-            effects.note(|| Event::of_check(check, from, to, is_secret));
+            effects.note(|| Event::of_check(check, from, to, self.acl.chosen_secrets().collect()));
         }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::Log;
+use crate::redact::Secrets;
 use crate::{AclEntry, AclId, Check, CheckStatus, ConfigEntry, Index, Key, KeyEntry, Service, Session, SessionId};
 
 /// What an entry counts for besides its texts. Like the next two, it is part of the format.
@@ -19,27 +20,20 @@ const KIND_WITH_PRIVATE_KEY: &str = "inline-certificate";
 
 /// How much is kept of a text that has no limit of its own: a check's id, name or output, or the prefix of a gap.
 const TEXT_BYTES_MAX: usize = 1_024;
+/// A secret may begin in the part of an output that is kept, and end after it.
+const OUTPUT_BYTES_SEARCHED: usize = 4 * TEXT_BYTES_MAX;
 
 /// The start of a text.
 fn clipped(text: &str) -> String {
     text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned()
 }
 
-/// The start of a check's output, without the secrets of tokens. The output of an HTTP check quotes its URL, which may
-/// also have a token that this datacenter doesn't know.
-fn without_secrets(output: &str, is_secret: impl Fn(&str) -> bool) -> String {
-    let is_separator = |character: char| !character.is_ascii_alphanumeric() && !"-_".contains(character);
-    let mut kept = String::new();
-    for piece in output.split_inclusive(is_separator) {
-        if kept.len() >= TEXT_BYTES_MAX {
-            break;
-        }
-        let word = piece.trim_end_matches(is_separator);
-        let is_hidden = !word.is_empty() && (kept.ends_with("token=") || is_secret(word));
-        kept.push_str(if is_hidden { "<hidden>" } else { word });
-        kept.push_str(&piece[word.len()..]);
-    }
-    clipped(&kept)
+/// The start of a check's output, without the secrets of tokens. No UUID is safe: it may be a token that was deleted, or
+/// that another datacenter has issued.
+fn without_secrets(output: &str, chosen: Vec<&str>) -> String {
+    let searched = &output[..output.floor_char_boundary(OUTPUT_BYTES_SEARCHED)];
+    let secrets = Secrets { chosen, is_public: &|_| false, value_ends: b"& \t\r\n" };
+    clipped(&secrets.hide(searched, TEXT_BYTES_MAX))
 }
 
 /// Who has asked for a command.
@@ -408,7 +402,7 @@ impl Event {
         check: &Check,
         from: Option<CheckStatus>,
         to: Option<CheckStatus>,
-        is_secret: impl Fn(&str) -> bool,
+        chosen_secrets: Vec<&str>,
     ) -> Self {
         Self::Check(CheckChange {
             node: check.node.clone(),
@@ -417,7 +411,7 @@ impl Event {
             service: check.service_name.clone(),
             from,
             to,
-            output: without_secrets(&check.output, is_secret),
+            output: without_secrets(&check.output, chosen_secrets),
         })
     }
 }

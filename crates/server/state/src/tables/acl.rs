@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use crate::redact::is_chosen;
 use crate::tables::{Name, Set, Table, fold};
-use crate::{AclEntry, AclId, AuthMethod, BindingRule, Index, Policy, Role, SecretDigest, Token};
+use crate::{ANONYMOUS_TOKEN, AclEntry, AclId, AuthMethod, BindingRule, Index, Policy, Role, SecretDigest, Token};
 
 /// The family of ACL entries. Only [`Acl::put`] and [`Acl::remove`] change the tables, which keeps the indices true.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -18,6 +19,8 @@ pub(crate) struct Acl {
     /// The index at which the system was last bootstrapped.
     pub(crate) bootstrapped: Option<Index>,
     by_secret: Table<SecretDigest, Uuid>,
+    /// The tokens whose secret is not a UUID.
+    with_chosen_secret: Set<Uuid>,
     by_expiry: Set<(u64, Uuid)>,
     policy_names: Table<Name, Uuid>,
     role_names: Table<Name, Uuid>,
@@ -48,6 +51,11 @@ impl Acl {
 
     pub(crate) fn token_by_secret(&self, secret: &SecretDigest) -> Option<&Arc<Token>> {
         self.tokens.get(self.by_secret.get(secret)?)
+    }
+
+    /// The secrets that are not UUIDs. They come from a configuration, or from a Consul cluster.
+    pub(crate) fn chosen_secrets(&self) -> impl Iterator<Item = &str> {
+        self.with_chosen_secret.keys().filter_map(|accessor| Some(&*self.tokens.get(accessor)?.secret.exposed))
     }
 
     pub(crate) fn policy_named(&self, name: &str) -> Option<&Arc<Policy>> {
@@ -107,6 +115,9 @@ impl Acl {
         match entry {
             AclEntry::Token(token) => {
                 self.by_secret.insert(token.secret.digest(), token.accessor);
+                if is_chosen(&token.secret.exposed) && token.accessor != ANONYMOUS_TOKEN {
+                    self.with_chosen_secret.insert(token.accessor, ());
+                }
                 if let Some(expires_ms) = token.expires_ms() {
                     self.by_expiry.insert((expires_ms, token.accessor), ());
                 }
@@ -134,6 +145,7 @@ impl Acl {
         match &entry {
             AclEntry::Token(token) => {
                 self.by_secret.remove(&token.secret.digest());
+                self.with_chosen_secret.remove(&token.accessor);
                 if let Some(expires_ms) = token.expires_ms() {
                     self.by_expiry.remove(&(expires_ms, token.accessor));
                 }
