@@ -23,7 +23,9 @@ impl State {
         }
         let before = self.header.format;
         self.header.format = before.max(format);
-        if before < FORMAT_OF_VIRTUAL_IPS {
+        if before < FORMAT_OF_VIRTUAL_IPS && format >= FORMAT_OF_VIRTUAL_IPS {
+            // Queries about them were refused until now.
+            effects.touch(Topic::VirtualIps);
             self.assign_all_virtual_ips(effects);
         }
         if before < FORMAT_OF_HISTORY && format >= FORMAT_OF_HISTORY {

@@ -70,3 +70,12 @@ fn a_restore_gives_no_virtual_ip_to_a_different_service() {
     }
     assert_eq!(state.virtual_ip("mail").unwrap().address.to_string(), "240.0.0.2");
 }
+
+#[test]
+fn the_format_of_virtual_ips_outdates_earlier_answers_about_them() {
+    let mut state = State::new();
+    let mut changes = Changes::default();
+    state.apply(5, Command::new(1, Operation::ActivateFormat(FORMAT_OF_VIRTUAL_IPS)), &mut changes);
+    assert!(changes.touches(&Topic::VirtualIps));
+    assert_eq!(state.last_change(&Topic::VirtualIps), 5);
+}
