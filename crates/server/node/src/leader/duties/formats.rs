@@ -35,6 +35,9 @@ pub(super) async fn run(leader: Leader) {
                 info!(format, "all servers can read this format; it is used from now on");
                 super::history::begin(&leader).await;
             }
+            Err(error @ NotActivated::Silent { .. }) if active == FORMAT_FIRST && pause == PAUSE_MAX => {
+                warn!(%error, "the history and other features begin only when every server has answered once");
+            }
             Err(NotActivated::TooOld { .. } | NotActivated::Silent { .. } | NotActivated::Joined) => {}
             Err(error) => warn!(%error, "activating a newer format failed and will be retried"),
         }
