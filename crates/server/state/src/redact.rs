@@ -16,7 +16,7 @@ pub const HIDDEN: &str = "<hidden>";
 const ID_PREFIX_BYTES: usize = "01234567-".len();
 
 /// What follows one of these is a secret, as in `/v1/kv/a&token=…` or `?raw=?token=…`.
-const MARKS: [&str; 4] = ["token=", "secret=", "secretid=", "bearer "];
+const MARKS: [&str; 6] = ["token=", "secret=", "secretid=", "bearer ", "bearer\t", "bearer+"];
 
 /// What to hide in a text.
 pub struct Secrets<'a> {
@@ -29,26 +29,42 @@ pub struct Secrets<'a> {
 }
 
 impl Secrets<'_> {
-    /// The first `bytes` of a text, without secrets. They are found however often they were percent-encoded, and also
-    /// if they reach into the rest of the text.
+    /// The first `bytes` of a text, without secrets. They are found however often they were escaped, and also if they
+    /// reach into the rest of the text.
     pub fn hide(&self, text: &str, bytes: usize) -> String {
+        // What looks like an escape may be none, as in `LIKE '%5ec2e700-…%'`. So both readings are searched.
+        let mut found = self.find(text.as_bytes(), <[u8]>::to_vec);
+        if text.contains(['%', '\\']) {
+            let (decoded, starts) = fully_decoded(text.as_bytes());
+            let escaped = self.find(&decoded, |secret| fully_decoded(secret).0);
+            found.extend(escaped.into_iter().map(|secret| starts[secret.start]..starts[secret.end]));
+            found.sort_by_key(|secret| secret.start);
+        }
         let end = text.floor_char_boundary(bytes);
-        let (decoded, starts) = fully_decoded(text.as_bytes());
-        let chosen = self.chosen.iter().map(|secret| fully_decoded(secret.as_bytes()).0);
-        let present = Vec::from_iter(chosen.filter(|it| !it.is_empty() && memmem::find(&decoded, it).is_some()));
         let mut shown = String::new();
-        let mut at = 0;
         let mut copied = 0;
-        while starts[at] < end {
-            let Some(secret) = self.secret_at(&decoded, at, &present) else {
-                at += 1;
-                continue;
-            };
-            shown.push_str(&text[copied..text.floor_char_boundary(starts[secret.start]).max(copied)]);
-            shown.push_str(HIDDEN);
-            (copied, at) = (text.ceil_char_boundary(starts[secret.end]), secret.end);
+        for secret in found.into_iter().take_while(|secret| secret.start <= end) {
+            if secret.start > copied || shown.is_empty() {
+                shown.push_str(&text[copied..text.floor_char_boundary(secret.start)]);
+                shown.push_str(HIDDEN);
+            }
+            copied = copied.max(text.ceil_char_boundary(secret.end));
         }
         shown + &text[copied..end.max(copied)]
+    }
+
+    /// Where the secrets are, in order. `spell` writes a chosen one as this text would have it.
+    fn find(&self, text: &[u8], spell: fn(&[u8]) -> Vec<u8>) -> Vec<Range<usize>> {
+        let chosen = self.chosen.iter().map(|secret| spell(secret.as_bytes()));
+        let present = Vec::from_iter(chosen.filter(|it| !it.is_empty() && memmem::find(text, it).is_some()));
+        let mut found = Vec::new();
+        let mut at = 0;
+        while at < text.len() {
+            let secret = self.secret_at(text, at, &present);
+            at = secret.as_ref().map_or(at + 1, |secret| secret.end);
+            found.extend(secret);
+        }
+        found
     }
 
     /// What to hide if a secret, or the mark of one, starts here.
@@ -57,11 +73,11 @@ impl Secrets<'_> {
         let starts_with =
             |mark: &&str| rest.get(..mark.len()).is_some_and(|it| it.eq_ignore_ascii_case(mark.as_bytes()));
         if let Some(mark) = MARKS.into_iter().find(starts_with) {
-            let value = &rest[mark.len()..];
+            let value = rest[mark.len()..].trim_ascii_start();
             let word = value.iter().position(|byte| self.value_ends.contains(byte)).unwrap_or(value.len());
             // A chosen secret can contain any byte.
             let lengths = chosen.iter().filter(|secret| value.starts_with(secret)).map(Vec::len);
-            let start = at + mark.len();
+            let start = text.len() - value.len();
             return Some(start..start + lengths.fold(word, usize::max));
         }
         // A configuration may have a secret such as `root`, which is no reason to hide the key `roots`.
@@ -84,7 +100,8 @@ pub(crate) fn is_chosen(secret: &str) -> bool {
     secret.parse::<Hyphenated>().is_err()
 }
 
-/// Decodes percent escapes until none is left. Also returns where each byte starts in the input, and the input's end.
+/// Drops backslashes, and decodes percent escapes until none is left. Also returns where each byte starts in the input,
+/// and the input's end.
 fn fully_decoded(raw: &[u8]) -> (Vec<u8>, Vec<usize>) {
     let mut decoded = Vec::with_capacity(raw.len());
     let mut starts = Vec::with_capacity(raw.len() + 1);
@@ -99,7 +116,48 @@ fn fully_decoded(raw: &[u8]) -> (Vec<u8>, Vec<usize>) {
             decoded.push((high * 16 + low) as u8);
             starts.truncate(decoded.len());
         }
+        if decoded.pop_if(|byte| *byte == b'\\').is_some() {
+            starts.pop();
+        }
     }
     starts.push(raw.len());
     (decoded, starts)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const ID: &str = "5ec2e700-aaaa-4bbb-8ccc-000000000001";
+    const CHOSEN: &str = "ab/\"TAIL";
+
+    fn hide(text: &str, bytes: usize) -> String {
+        Secrets { chosen: vec![CHOSEN], is_public: &|_| false, value_ends: b"& " }.hide(text, bytes)
+    }
+
+    #[test]
+    fn a_secret_is_found_in_either_reading() {
+        for (text, shown) in [
+            (&*format!("LIKE '%{ID}%'"), "LIKE '%5ec2e700-<hidden>%'"),
+            ("Bearer  a Bearer\tb Bearer+c", "Bearer  <hidden> Bearer\t<hidden> Bearer+<hidden>"),
+            ("token=Bearer%20a secret=a%26b&c", "token=<hidden> secret=<hidden>&c"),
+            (r#"{"a":"ab\/\"TAIL"} ab%5C%2F%5C%22TAIL"#, r#"{"a":"<hidden>"} <hidden>"#),
+        ] {
+            assert_eq!(hide(text, text.len()), shown);
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn nothing_around_a_secret_lets_it_through(
+            before in r"(%|2|5|a|é|\\| |&|token=|bearer ){0,8}",
+            after in r"(%|2|5|a|é|\\| |&|token=|bearer ){0,8}",
+            bytes in 0..120usize,
+        ) {
+            prop_assert!(!hide(&format!("{before}{ID}{after}"), bytes).contains("-a"), "a part of the id is shown");
+            prop_assert!(!hide(&format!("{before}%{CHOSEN} {after}"), bytes).contains('T'), "its tail is shown");
+        }
+    }
 }
