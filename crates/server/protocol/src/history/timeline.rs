@@ -186,7 +186,9 @@ fn grouped<'a>(
         } else if (groups.len() >= limit || bytes >= PAGE_BYTES_MAX) && last_index != Some(entry.index) {
             return (groups, last_index);
         } else {
-            bytes += entry.what.without_value().as_ref().unwrap_or(&entry.what).bytes();
+            // A line shows a check's output, but no old value.
+            let shown = entry.what.without_value().filter(|_| !matches!(entry.what.event(), Some(Event::Check(_))));
+            bytes += shown.as_ref().unwrap_or(&entry.what).bytes();
             if command.len() == 1 && Facts::of(&entry.what).forms_runs {
                 runs.insert(Run::of(entry, restored), groups.len());
             }

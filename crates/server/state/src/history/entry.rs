@@ -314,14 +314,7 @@ impl What {
         (ENTRY_BYTES + first.len() + second.len() + rest) as u64
     }
 
-    /// A copy without a check's output; `None` if there is none.
-    pub(super) fn without_output(&self) -> Option<Self> {
-        let Some(Event::Check(check)) = self.event() else { return None };
-        let without = || Event::Check(CheckChange { output: String::new(), ..check.clone() });
-        (!check.output.is_empty()).then(|| Self::Event(without().into()))
-    }
-
-    /// A copy without the old value; `None` if there is none.
+    /// A copy without the old value, or without a check's output; `None` if there is neither.
     pub fn without_value(&self) -> Option<Self> {
         match (self, self.event()) {
             (Self::Key(change @ KeyChange { old: Some(_), .. }), _) => {
@@ -330,6 +323,9 @@ impl What {
             (_, Some(Event::Config { kind, name, action, old: Some(_) })) => {
                 let event = Event::Config { kind: kind.clone(), name: name.clone(), action: *action, old: None };
                 Some(Self::Event(event.into()))
+            }
+            (_, Some(Event::Check(check))) if !check.output.is_empty() => {
+                Some(Self::Event(Event::Check(CheckChange { output: String::new(), ..check.clone() }).into()))
             }
             _ => None,
         }
@@ -411,7 +407,8 @@ impl Event {
             service: check.service_name.clone(),
             from,
             to,
-            output: without_secrets(&check.output, chosen_secrets),
+            // A check that is gone has said nothing new, and what it said before may have been forgotten on purpose.
+            output: to.map(|_| without_secrets(&check.output, chosen_secrets)).unwrap_or_default(),
         })
     }
 }

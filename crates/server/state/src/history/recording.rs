@@ -89,7 +89,7 @@ impl History {
 
     /// Forgets all old values, and the outputs of checks.
     pub(crate) fn forget_values(&mut self) {
-        let without_value = |entry: &Entry| match entry.what.without_value().or_else(|| entry.what.without_output()) {
+        let without_value = |entry: &Entry| match entry.what.without_value() {
             Some(what) => Verdict::Replace(Entry { what, ..*entry }),
             None => Verdict::Keep,
         };
