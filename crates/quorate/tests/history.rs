@@ -272,15 +272,38 @@ fn a_checks_output_is_kept_without_tokens_and_can_be_forgotten() {
     }
     agent.tell(&["operator", "history", "set", "-keep-values=false", &token], b"");
     assert_eq!(output(), "");
+    register(&agent, "critical", "password");
+    assert_eq!(output(), "");
+    agent.tell(&["operator", "history", "set", "-keep-values", &token], b"");
+    put(&agent, "/v1/catalog/deregister", &json!({"Node": "n"}));
+    assert_eq!(output(), "");
 }
 
 #[test]
-fn an_undo_with_a_misspelt_parameter_changes_nothing() {
+fn an_excluded_prefix_may_begin_with_a_slash() {
+    let agent = Agent::start_in_memory(&[]);
+    let status = put(&agent, "/v1/operator/history", &json!({"Exclude": ["/vault/", "/"]}));
+    assert_eq!(status["Excluded"], json!(["", "vault/"]));
+    agent.tell(&["operator", "history", "set", "-include=/", "-include=/vault/", "-exclude=//odd"], b"");
+    assert_eq!(put(&agent, "/v1/operator/history", &json!({}))["Excluded"], json!(["/odd"]));
+}
+
+#[test]
+fn a_change_with_a_parameter_that_it_does_not_take_changes_nothing() {
     let agent = Agent::start_in_memory(&[]);
     put(&agent, "/v1/kv/a", &json!(1));
-    for parameter in ["dryrun", "rehearsal", "path=b/"] {
-        let answer = agent.ask("PUT", &format!("/v1/history/undo/{}?{parameter}", last_index(&agent, "key")), "");
-        assert!(answer.contains(" 400 ") && answer.contains("Unknown parameter"), "{answer}");
+    let before = texts(&agent, &["-kind=key"]);
+    let undo = format!("history/undo/{}", last_index(&agent, "key"));
+    for (path, parameters) in [
+        (&*undo, &["dryrun", "rehearsal", "path=b/", "partial=no"][..]),
+        ("history/purge/", &["prefix=b/", "dry-run"]),
+        ("operator/history", &["dry-run"]),
+    ] {
+        for parameter in parameters {
+            let answer = agent.ask("PUT", &format!("/v1/{path}?{parameter}"), r#"{"Exclude": ["a"]}"#);
+            assert!(answer.contains(" 400 ") && answer.contains(" parameter"), "{answer}");
+        }
     }
+    assert_eq!(texts(&agent, &["-kind=key"]), before);
     assert_eq!(agent.tell(&["kv", "get", "a"], b""), "1\n");
 }

@@ -18,6 +18,7 @@ use quorate_state::{Key, quote};
 use self::view::{AnyView, SettingsBody};
 use super::Action;
 use crate::call::{Call, DECODE_FAILED};
+use crate::go::parse_bool;
 use crate::reply::{Outcome, Refused};
 use crate::rules::BLOCKED;
 
@@ -28,9 +29,8 @@ pub(super) const LOAD: Action = Action::Do(|call| Box::pin(answer(call, HistoryR
 const LINES_DEFAULT: usize = 100;
 /// How many versions an answer has by default. Each may be as large as a value.
 const VERSIONS_DEFAULT: usize = 20;
-/// An undo's own parameters, and those that a client may add to any request.
-const UNDO_PARAMETERS: [&str; 10] =
-    ["prefix", "partial", "dry-run", "dc", "token", "pretty", "stale", "consistent", "ns", "partition"];
+/// What a client may add to any request.
+const COMMON_PARAMETERS: [&str; 7] = ["dc", "token", "pretty", "stale", "consistent", "ns", "partition"];
 
 pub(super) async fn timeline(call: Call) -> Result<Outcome, Refused> {
     let parameters = &call.parameters;
@@ -103,15 +103,11 @@ pub(super) async fn as_of(call: Call) -> Result<Outcome, Refused> {
 }
 
 pub(super) async fn undo(call: Call) -> Result<Outcome, Refused> {
-    // A misspelt `dry-run` or `prefix` would change more than was meant.
-    if call.parameters.iter().any(|(name, _)| !UNDO_PARAMETERS.contains(&&*name)) {
-        return Err(Refused::bad_request("Unknown parameter; an undo takes prefix, partial and dry-run"));
-    }
     let index = call.rest_text().parse().map_err(|_| Refused::bad_request("The index must be a whole number"))?;
     let request = UndoRequest {
         undo: Undo { index, prefix: call.parameters.first_bytes("prefix").into() },
-        allows_partial: call.parameters.is_on("partial"),
-        is_dry_run: call.parameters.is_on("dry-run"),
+        allows_partial: flag(&call, "partial")?,
+        is_dry_run: flag(&call, "dry-run")?,
     };
     if request.is_dry_run {
         return Ok(scan(call, HistoryRequest::Undo(request)));
@@ -128,7 +124,7 @@ pub(super) async fn configure(mut call: Call) -> Result<Outcome, Refused> {
     let body: SettingsBody = call.take_decoded(DECODE_FAILED).await?;
     let age = body.max_age.as_deref().map(GoDuration::parse).transpose();
     let age = age.map_err(|error| Refused::bad_request(format!("Invalid MaxAge: {error}")))?;
-    let keys = |prefixes: Vec<String>| prefixes.iter().map(|prefix| prefix.as_str().into()).collect();
+    let keys = |prefixes: Vec<String>| prefixes.iter().map(|it| it.strip_prefix('/').unwrap_or(it).into()).collect();
     let change = SettingsChange {
         keeps_values: body.keep_values,
         bytes_max: body.max_bytes,
@@ -137,6 +133,33 @@ pub(super) async fn configure(mut call: Call) -> Result<Outcome, Refused> {
         include: keys(body.include),
     };
     answer(call, HistoryRequest::Configure(change)).await
+}
+
+fn flag(call: &Call, name: &str) -> Result<bool, Refused> {
+    match &*call.parameters.first(name) {
+        "" => Ok(call.parameters.has(name)),
+        text => {
+            parse_bool(text).ok_or_else(|| Refused::bad_request(format!("The parameter {name} must be true or false")))
+        }
+    }
+}
+
+/// A change that ignored a parameter, such as `dry-run` or `prefix`, would do more than was meant.
+fn check_parameters(call: &Call, request: &HistoryRequest) -> Result<(), Refused> {
+    let own: &[&str] = match request {
+        HistoryRequest::Undo(_) => &["prefix", "partial", "dry-run"],
+        HistoryRequest::Purge(_) | HistoryRequest::Configure(_) => &[],
+        HistoryRequest::Timeline(_)
+        | HistoryRequest::Versions(_)
+        | HistoryRequest::AsOf(_)
+        | HistoryRequest::Status
+        | HistoryRequest::Load => return Ok(()),
+    };
+    let taken = [own, &COMMON_PARAMETERS].concat();
+    if call.parameters.iter().all(|(name, _)| taken.contains(&&*name)) {
+        return Ok(());
+    }
+    Err(Refused::bad_request(format!("Unknown parameter; this route takes only {}", taken.join(", "))))
 }
 
 fn whole_key(call: &Call) -> Result<Key, Refused> {
@@ -182,6 +205,7 @@ fn scan(call: Call, request: HistoryRequest) -> Outcome {
 
 async fn answer(call: Call, request: HistoryRequest) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
+    check_parameters(&call, &request)?;
     let must_change = matches!(request, HistoryRequest::Undo(UndoRequest { is_dry_run: false, .. }));
     let asked = calls::history(request.into(), call.options()?.consistency);
     let (outcome, freshness) = match call.ask_in(&call.parameters.first("dc"), asked).await {
@@ -207,8 +231,8 @@ fn refuse(error: HistoryError) -> Refused {
     let (status, text) = match error {
         HistoryError::NotActive => (
             StatusCode::NOT_IMPLEMENTED,
-            "the history begins when all servers run Quorate 0.1.3 or later and the upgrade is finalized; see quorate \
-             operator upgrade status"
+            "the history begins when all servers answer, run Quorate 0.1.3 or later, and any upgrade is finalized; see \
+             quorate operator upgrade status"
                 .to_owned(),
         ),
         HistoryError::Forgotten(Horizon { index, time_ms }) => {

@@ -61,6 +61,7 @@ async fn set(flags: HistorySetFlags) -> Result<(), Failure> {
 async fn purge(flags: PurgeFlags) -> Result<(), Failure> {
     let prefix = text(at_most_one(flags.arguments)?.ok_or_else(|| Failure::new("Error! Missing PREFIX argument"))?)?;
     let prefix = key_prefix(&prefix)?;
+    let prefix = prefix.strip_prefix('/').unwrap_or(&prefix);
     let path = format!("/v1/history/purge/{prefix}");
     let client = flags.http.client().await?;
     put(&client, &path, &[], Vec::new(), "Error purging the history").await?;
@@ -81,7 +82,7 @@ async fn remind_of_copies(client: &Client, http: &HttpFlags) {
 /// What is forgotten can't be brought back, so a shell variable that is not set must not stand for all keys.
 fn key_prefix(given: &str) -> Result<String, Failure> {
     require(given, "Error! The prefix is empty; for all keys, write /")?;
-    Ok(given.strip_prefix('/').unwrap_or(given).to_owned())
+    Ok(given.to_owned())
 }
 
 fn show(status: &Status) -> Result<(), Failure> {
