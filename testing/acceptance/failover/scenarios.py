@@ -134,16 +134,23 @@ def only_in_relay_logs(stage: Stage, old: Database, replicas: tuple, hold_up) ->
     return held
 
 
+def stop_appliers(stage: Stage, old: Database, replicas: tuple) -> None:
+    """If a failover knew of only one stopped applier, it would promote the other replica and leave that one stopped."""
+    only_in_relay_logs(stage, old, replicas, lambda replica: replica.run("STOP SLAVE SQL_THREAD"))
+    applies = lambda it: stage.api("GET", f"instance/{at(it)}")["Slave_SQL_Running"]
+    wait(lambda: not any(map(applies, replicas)), "the appliers are seen to be stopped")
+
+
 @scenario()
 def appliers_stopped(stage: Stage, old: Database, *replicas: Database) -> None:
-    only_in_relay_logs(stage, old, replicas, lambda replica: replica.run("STOP SLAVE SQL_THREAD"))
+    stop_appliers(stage, old, replicas)
     stage.count(stage.kill(old), may_lose=False)
 
 
 @scenario()
 def both_threads_stopped(stage: Stage, old: Database, *replicas: Database) -> None:
     """Stopped receivers are no witnesses, so an operator asks for this failover."""
-    only_in_relay_logs(stage, old, replicas, lambda replica: replica.run("STOP SLAVE SQL_THREAD"))
+    stop_appliers(stage, old, replicas)
     for replica in replicas:
         replica.run("STOP SLAVE")
     since = time.monotonic()
