@@ -99,6 +99,13 @@ fn a_relay_log_with_the_only_copy_keeps_a_replica_from_rejoining() {
     assert!(output.status.success(), "{}", text(&output));
 }
 
+/// A replica dies while a takeover moves it. Its last answer shows it following the old primary, which is a member again.
+#[test]
+fn an_answer_from_before_a_recovery_does_not_count_as_rejoining() {
+    let output = simulate(&["--failover", "--seed=751713973"]);
+    assert!(output.status.success(), "{}", text(&output));
+}
+
 /// A failover begins while we reconnect a replica, and is rolled back. That replica must not stay stopped.
 #[test]
 fn a_reconnecting_replica_is_not_taken_for_a_stopped_one() {

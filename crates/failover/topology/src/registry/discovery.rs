@@ -4,6 +4,7 @@
 //! A cluster with a recovery under way is left alone: its topology is in flux, and the recovery says how it ends.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use super::{ClusterId, LOST_IN_RECOVERY, Locality, Registry, Standing};
 use crate::collect::by_insertion;
@@ -37,7 +38,7 @@ impl Registry {
         let busy: BTreeSet<ClusterId> = by_insertion(self.active_recoveries().map(|recovery| recovery.cluster));
         answering.retain(|key, _| self.server(key).and_then(|it| it.cluster).is_none_or(|id| !busy.contains(&id)));
         for (key, instance) in &answering {
-            self.describe(key, instance, &answering);
+            self.describe(key, instance, &answering, sightings[*key].seen_ms + 1..=now_ms);
         }
         let mut elections = Vec::new();
         for id in self.clusters.keys().copied().filter(|id| !busy.contains(id)).collect::<Vec<_>>() {
@@ -103,8 +104,15 @@ impl Registry {
         }
     }
 
-    /// Notes a server's source and place, and whether it has found its way back into its cluster.
-    fn describe(&mut self, key: &InstanceKey, instance: &Instance, answering: &Answering) {
+    /// Notes a server's source and place, and whether it has found its way back into its cluster. `unseen_ms` is the
+    /// time since its answer.
+    fn describe(
+        &mut self,
+        key: &InstanceKey,
+        instance: &Instance,
+        answering: &Answering,
+        unseen_ms: RangeInclusive<u64>,
+    ) {
         let canonical = |name: Option<&InstanceKey>| name.map(|name| self.canonical(name).clone());
         let is_followed = |name: &str| {
             let channel = instance.channel_named(name).filter(|channel| channel.receiver == Thread::Running);
@@ -135,6 +143,9 @@ impl Registry {
             }
             None => false,
         };
+        // The answer may show threads that a recovery has stopped since.
+        let is_outdated = (has_rejoined || self.server(key).is_some_and(|it| it.left_stopped.is_some()))
+            && self.has_ended_recovery_of(key, unseen_ms);
         let has_old_feed = instance.channels.iter().any(|channel| self.is_handed_over(key, channel));
         let source = canonical(instance.upstream()).filter(|source| source != key && !has_old_feed);
         self.edit_if_known(key, |server| {
@@ -143,7 +154,7 @@ impl Registry {
             server.was_deposed =
                 server.standing == Standing::Deposed || (server.was_deposed && instance.is_transaction_read_only);
             server.group_kind = instance.group.as_ref().map(|group| group.kind);
-            server.left_stopped.take_if(|name| !instance.is_stopped(name));
+            server.left_stopped.take_if(|name| !is_outdated && !instance.is_stopped(name));
             if let Some(channel) = instance.channel().filter(|channel| !channel.options.is_empty()) {
                 server.channel_options.clone_from(&channel.options);
             }
@@ -157,7 +168,7 @@ impl Registry {
                 server.address = Some(LastAddress { addresses, identity });
             }
         });
-        if has_rejoined {
+        if has_rejoined && !is_outdated {
             self.readmit(key);
         }
     }

@@ -1,6 +1,7 @@
 //! Keeps recoveries, and draws their consequences for servers and clusters.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::annotations::check_text;
@@ -67,6 +68,12 @@ impl Registry {
     /// The server as the last recovery knew it in which it was a member.
     pub(crate) fn as_member(&self, key: &InstanceKey) -> Option<&Member> {
         self.recoveries().rev().filter(|it| it.kind != Kind::Detection).find_map(|it| it.members.get(key))
+    }
+
+    /// Whether a recovery in which this server was a member has ended during this time.
+    pub(super) fn has_ended_recovery_of(&self, key: &InstanceKey, time_ms: RangeInclusive<u64>) -> bool {
+        self.recoveries()
+            .any(|it| it.ended_ms.is_some_and(|at_ms| time_ms.contains(&at_ms)) && it.members.contains_key(key))
     }
 
     /// The last recovery that has promoted this server, or pointed it at a successor.
