@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterator
 
 import pymysql
-from databases import IS_MARIADB, Database, wait
+from databases import IS_MARIADB, Database, wait, worded
 from lib.network import split
 from scenarios import at
 from stage import ALIAS, Stage, call
@@ -162,7 +162,10 @@ class Trial:
         donor.freeze()
         shutil.copytree(donor.directory / "data", database.directory / "data", ignore=shutil.ignore_patterns("auto.cnf"))
         donor.thaw()
+        # MySQL answers before its applier has started, and then STOP SLAVE can miss that thread.
+        usual, database.options = database.options, (*database.options, worded("--skip-slave-start"))
         database.start()
+        database.options = usual
         if IS_MARIADB:
             database.run("STOP SLAVE", "SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos")
         database.run("STOP SLAVE", "RESET SLAVE ALL")
