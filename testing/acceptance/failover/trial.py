@@ -15,6 +15,8 @@ from stage import ALIAS, Stage, call
 
 # A fault lasts up to this long: less than it takes to notice, or more.
 SECONDS_MAX = 5
+# An uptime leaves the start open by two seconds, and the primary is probed once a second.
+UPTIME_SECONDS_MIN = 4
 SETTLE_SECONDS_MAX = 90
 
 
@@ -72,6 +74,9 @@ class Trial:
     def restore_primary(self) -> contextlib.AbstractContextManager:
         """It dies, and after the failover it is restored from a backup that has no rows."""
         old = self.primary
+        # A replica that has only just started may have lost its relay log, and then there is rightly no failover.
+        uptime = lambda it: int(it.read("SHOW GLOBAL STATUS LIKE 'Uptime'")[0]["Value"])
+        wait(lambda: min(uptime(it) for it in self.stage.databases if it is not old) >= UPTIME_SECONDS_MIN, "no replica has just started")
 
         def restore() -> None:
             wait(lambda: self.stage.published() not in (old.key, None), "it is replaced")
