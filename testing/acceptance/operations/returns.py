@@ -103,7 +103,9 @@ def large_node(stage: Stage) -> Checks:
     [server] = stage.servers(1)
     # From a file, because a request would sync a file for each check.
     services = [{"name": name, "tags": ["t" * 60_000], "checks": [{"ttl": "1h"}] * 600} for name in ("one", "two")]
-    client = stage.client("c1", leave_on_terminate=False, services=services)
+    client = stage.start("c1", leave_on_terminate=False, services=services)
+    # Once they are registered, it can't read its own health, for which `stage.client` would wait.
+    stage.output(client, "join", server.address)
     put(client, "agent/service/register", {"Name": "web", "Check": {"CheckID": "web", "TTL": "1h", "Status": "passing"}})
     statuses = lambda: [check["Status"] for check in server.get("/v1/health/checks/web")]
     require(lambda: statuses() == ["passing"], "the small service was registered")
