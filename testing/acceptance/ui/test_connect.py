@@ -181,7 +181,8 @@ def test_entry_is_created_edited_after_a_conflict_and_deleted(tab, shop):
     tab.click("Review changes")
     tab.confirm("Overwrite")
     assert shop.api("config/proxy-defaults/global")["Config"] == {"flags": 7, "big": 2**63 - 1, "mine": MARKUP}
-    tab.sees('"mine"')
+    # The list of versions may show it before the entry does, whose index the deletion names.
+    expect(tab.main.locator(".card.value").first).to_contain_text('"mine"')
     tab.click("Delete")
     tab.confirm("Delete")
     tab.sees("No proxy-defaults entries")
