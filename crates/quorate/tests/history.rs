@@ -247,7 +247,7 @@ fn a_plan_names_what_an_undo_leaves_as_it_is() {
 #[test]
 fn a_checks_output_is_kept_without_tokens_and_can_be_forgotten() {
     const SECRET: &str = "s3/cr+et%41=";
-    const FOREIGN: &str = "11111111-0000-4000-8000-000000000000";
+    const UNKNOWN: &str = "11111111-0000-4000-8000-000000000000";
     let acl = format!(r#"-hcl=acl {{ enabled = true, tokens {{ initial_management = "{SECRET}" }} }}"#);
     let agent = Agent::start_in_memory(&[&acl]);
     let token = format!("-token={SECRET}");
@@ -261,10 +261,10 @@ fn a_checks_output_is_kept_without_tokens_and_can_be_forgotten() {
             "GET /up?Token=a/b&x Bearer c.d failed".to_owned(),
             "GET /up?Token=<hidden>&x Bearer <hidden> failed".to_owned(),
         ),
-        (format!("X-Consul-Token: {FOREIGN}"), "X-Consul-Token: 11111111-<hidden>".to_owned()),
+        (format!("X-Consul-Token: {UNKNOWN}"), "X-Consul-Token: 11111111-<hidden>".to_owned()),
         // The limit on its length falls within the secret.
         (format!("{long}xxxxx {SECRET}"), format!("{long}xxxxx <hidden>")),
-        (format!("{long} {FOREIGN}"), format!("{long} 11111111-<hid")),
+        (format!("{long} {UNKNOWN}"), format!("{long} 11111111-<hid")),
     ];
     for ((written, kept), status) in cases.iter().zip(["critical", "warning"].iter().cycle()) {
         register(&agent, status, written);
