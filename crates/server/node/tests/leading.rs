@@ -11,7 +11,7 @@ use quorate_base::{Account, Host, MemoryDisk};
 use quorate_node::{Config, ConsensusConfig, Duty, Handle, Leader, Leadership, View};
 use quorate_protocol::codec::{FORMAT_FIRST, FORMAT_NEWEST};
 use quorate_protocol::{
-    Body, BoxFuture, Caller, Consistency, NodeId, Proposal, ProposeError, Refusal, Request, StatusFreshness,
+    Body, BoxFuture, Caller, Consistency, NodeId, Proposal, ProposeError, Refusal, Request, StatusFreshness, calls,
 };
 use quorate_state::{
     Check, CheckStatus, KeyOperation, KeyValue, KeyVerb, Node, Operation, Record, Registration, RestoreStep, Service,
@@ -86,6 +86,19 @@ async fn added_duties_run_in_the_leaders_term() {
     until(&node, "the duty has run", |state| state.key(b"term").is_some()).await;
     let written = state(&node).key(b"term").map(|entry| entry.value.to_vec());
     assert_eq!(written, Some(node.status().term.to_string().into_bytes()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn other_datacenters_hear_of_a_leader_as_soon_as_it_leads() {
+    let node = start(Vec::new(), FORMAT_NEWEST).await;
+    let leads = async {
+        while !node.leads() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, leads).await.expect("it leads");
+    let heartbeat = node.call(calls::heartbeat(0)).await.unwrap().expect("it is news");
+    assert!(heartbeat.has_leader);
 }
 
 #[tokio::test]

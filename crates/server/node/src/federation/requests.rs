@@ -101,10 +101,9 @@ impl Datacenters {
     }
 
     fn heartbeat(&self, server: &Server, known: u64) -> Reply {
+        let follows = || server.is_in_touch() && server.shown.has_caught_up();
         let heartbeat = Heartbeat {
-            has_leader: server.is_in_touch()
-                && server.shown.has_caught_up()
-                && server.consensus.status().borrow().fatal.is_none(),
+            has_leader: (server.leads() || follows()) && server.consensus.status().borrow().fatal.is_none(),
             configured_primary: self.local.configured_primary.clone(),
             federation: self.store.published().federation().cloned(),
             has_config: self.store.published().config_bytes() > 0,
