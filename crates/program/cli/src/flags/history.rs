@@ -32,7 +32,8 @@ pub(crate) enum HistoryCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct HistorySetFlags {
-    /// Keep old values, so that changes can be undone. With false, those that were kept are forgotten.
+    /// Keep old values, so that changes can be undone, and the outputs of checks. With false, those that were kept are
+    /// forgotten.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) keep_values: Option<bool>,
     /// The size of the whole history, on each server.

@@ -191,7 +191,7 @@ pub(in crate::routes) struct StepView {
 #[serde(rename_all = "PascalCase")]
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "HistoryStatus"))]
 pub(in crate::routes) struct StatusView {
-    /// Whether old values are kept.
+    /// Whether old values and the outputs of checks are kept.
     keep_values: bool,
     /// The size of all logs together.
     max_bytes: u64,
@@ -223,13 +223,13 @@ pub(in crate::routes) struct LogView {
 #[serde(rename_all = "PascalCase", default, deny_unknown_fields)]
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "HistorySettings"))]
 pub(in crate::routes) struct SettingsBody {
-    /// Whether to keep old values. `false` forgets those that were kept.
+    /// Whether to keep old values and the outputs of checks. `false` forgets those that were kept.
     pub(super) keep_values: Option<bool>,
     /// The size of all logs together, from 1 MiB to 1 GiB.
     pub(super) max_bytes: Option<u64>,
     /// How long to keep a change, such as `168h`; at least `1m`.
     pub(super) max_age: Option<String>,
-    /// Prefixes to exclude and purge. At most 64 can be excluded.
+    /// Prefixes to exclude and purge. A leading slash is ignored. At most 64 can be excluded.
     pub(super) exclude: Vec<String>,
     /// Excluded prefixes to record again.
     pub(super) include: Vec<String>,

@@ -9,7 +9,8 @@ use crate::routes::history::view::{
 
 const INTRODUCTION: &str = "
 See what changed, when, and who did it, and take a change back. [History and undo](../../operating/history.md) explains
-what is kept. These routes can't wait for a change.
+what is kept. These routes can't wait for a change. Those that undo, purge or change the settings answer 400 to a parameter
+that they don't know, and change nothing.
 
 A time is written like `2027-01-04T03:00:00Z`, or as how long ago it was, like `15m`.";
 
