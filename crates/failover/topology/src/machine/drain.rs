@@ -152,6 +152,7 @@ impl Recovery {
                     member.is_paused = channel.is_paused() || channel.is_unused();
                 }
                 Some(channel) if is_hands_off(key, member, round.picture) => member.is_paused = channel.is_paused(),
+                Some(channel) if channel.applier == Thread::Running => member.is_paused = false,
                 _ => {}
             }
         }

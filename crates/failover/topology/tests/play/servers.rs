@@ -270,6 +270,7 @@ fn set_channel(channel: &mut Channel, name: &str, value: &str) {
         "denied" => (channel.receiver, channel.receiver_error) = (Thread::Connecting, error(1045)),
         "stopped" => (channel.receiver, channel.receiver_error) = (Thread::Stopped, None),
         "not-applying" => channel.applier = Thread::Stopped,
+        "applying" => channel.applier = Thread::Running,
         "broken" => (channel.applier, channel.applier_error) = (Thread::Stopped, error(1062)),
         "detached" => (channel.detached_from, channel.receiver) = (channel.source.take(), Thread::Stopped),
         "our-account" => channel.has_our_account = true,
