@@ -131,6 +131,8 @@ def acknowledging_replica_in_long_statement(stage: Stage, old: Database, new: Da
     old.run("SET binlog_format = STATEMENT", f"UPDATE test.slow SET value = SLEEP(IF(@@port = {slow.port}, 3600, 0))")
     wait(lambda: any(it["State"] == "User sleep" for it in slow.read("SHOW PROCESSLIST")), "its applier is busy")
     stage.writers.first_row(time.monotonic())
-    assert stage.kill(old) is new
+    # If only the busy replica had the last commit, the failover would rightly wait for it.
+    with stage.resting(old):
+        assert stage.kill(old) is new
     assert new.value("SELECT @@rpl_semi_sync_master_enabled")
     stage.count(new, may_lose=False, apart=(slow,))
