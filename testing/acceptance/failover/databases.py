@@ -141,12 +141,16 @@ class Database:
             command = self.host.command(*command) if self.host else command
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
+    def log_tail(self) -> str:
+        """The end of its log, with enough room for the report of a crash."""
+        return (self.directory / "log").read_text(errors="replace")[-8000:]
+
     def wait_until_ready(self) -> None:
         """Waits until it answers."""
 
         def answers() -> bool:
             if self.process.poll() is not None:
-                raise ServerError(f"{self} has exited\n{(self.directory / 'log').read_text()[-3000:]}")
+                raise ServerError(f"{self} has exited\n{self.log_tail()}")
             with contextlib.suppress(pymysql.Error):
                 return self.value("SELECT 1")
 
@@ -171,8 +175,7 @@ class Database:
             self.process.wait(DISK_SECONDS_MAX)
         except subprocess.TimeoutExpired:
             self.kill()
-            log = (self.directory / "log").read_text(errors="replace")[-3000:]
-            raise ServerError(f"{self} has not shut down within {DISK_SECONDS_MAX} s\n{log}") from None
+            raise ServerError(f"{self} has not shut down within {DISK_SECONDS_MAX} s\n{self.log_tail()}") from None
 
     def restart(self, *options: str) -> None:
         """Shuts it down, and starts it with these further options."""

@@ -47,6 +47,7 @@ def describe(stage: Stage) -> list[str]:
     """What helps to understand a failure."""
     fields = ["Master_Port", "Slave_IO_Running", "Slave_SQL_Running", "Last_IO_Error", "Last_SQL_Error"]
     servers = [f"{it}: writable: {it.is_writable()}, {[*map(it.channel().get, fields)]}" for it in stage.databases if it.is_up]
+    servers += [f"{it} is down\n{it.log_tail()}" for it in stage.databases if not it.is_up]
     recoveries = stage.api("GET", "audit-recovery")[:2]
     steps = [f"> {step['Message']}" for it in recoveries for step in stage.api("GET", f"audit-recovery-steps/{it['Id']}")]
     return [*servers, str(stage.api("GET", "check")), *steps]
