@@ -8,6 +8,7 @@
 //! restart              forgets all that is not in the registry
 //! note                 keeps the servers' answers for `restart late`
 //! restart late NAME... like `restart`; observers send the noted answers again, and probe the named servers only later
+//! record               updates the registry without probing first
 //! maintenance NAME | end-maintenance NAME
 //! clusters | analyse | upkeep | check | review | heartbeats | published | lost | rebuilds
 //! rebuild NAME [DONOR]         says what a rebuild would do
@@ -85,6 +86,7 @@ impl World {
             }
             ["note"] => self.noted = (self.now_ms, self.servers.clone()),
             ["restart", "late", names @ ..] => self.restart_with_old_answers(names),
+            ["record"] => self.record(),
             ["restore"] => self.registry.adjust_to_restore(self.now_ms, self.now_ms),
             ["before", kind, line @ ..] => self.surprise = Some(((*kind).to_owned(), line.join(" "))),
             ["clusters"] => return Some(self.clusters()),
@@ -165,6 +167,10 @@ impl World {
     fn observe(&mut self) {
         self.now_ms += 250;
         self.report(&self.servers.clone(), 0);
+        self.record();
+    }
+
+    fn record(&mut self) {
         self.registry.follow(&self.picture().sightings, &self.policy, self.now_ms);
         let picture = self.picture();
         let listed = listings(&picture, &self.policy, |key, _| self.listed.get(key).copied().unwrap_or_default());
