@@ -171,6 +171,23 @@ async fn a_new_cluster_keeps_old_values_even_if_its_first_leader_activates_no_fo
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_new_cluster_begins_its_history_when_its_last_server_has_answered() {
+    let mut world = World::start_with(|config, _| config.format_of_new_cluster = FORMAT_FIRST).await;
+    sleep(Duration::from_secs(60)).await;
+    let [silent, others @ ..] = SERVERS;
+    world.kill(silent);
+    for server in others {
+        world.restart(server, |_, _| {}).await;
+    }
+    sleep(Duration::from_secs(60)).await;
+    assert_eq!(ask(&world, HistoryRequest::Status).await, Err(HistoryError::NotActive));
+
+    world.restart(silent, |_, _| {}).await;
+    sleep(Duration::from_secs(60)).await;
+    assert!(keeps_values(&world).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_server_of_the_first_release_does_not_look_new_because_others_want_to_join() {
     let mut world = World::start_with(|config, others| {
         config.format_of_new_cluster = FORMAT_FIRST;
