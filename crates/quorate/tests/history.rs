@@ -60,6 +60,19 @@ fn a_flapping_check_is_one_line_with_its_last_failure() {
 }
 
 #[test]
+fn a_member_joins_fails_returns_and_leaves() {
+    let agent = Agent::start_in_memory(&[]);
+    for status in ["passing", "critical", "passing"] {
+        let check = json!({"CheckID": "serfHealth", "Name": "Serf Health Status", "Status": status});
+        put(&agent, "/v1/catalog/register", &json!({"Node": "n", "Address": "10.0.0.1", "Check": check}));
+    }
+    put(&agent, "/v1/catalog/deregister", &json!({"Node": "n"}));
+    let expected = ["joined", "failed", "is alive again", "left"].map(|what| format!(r#"node "n" {what}"#));
+    assert_eq!(texts(&agent, &["-node=n", "-kind=member"]), expected);
+    assert_eq!(texts(&agent, &["-node=n", "-kind=health"]), [""; 0]);
+}
+
+#[test]
 fn a_lost_lock_has_its_cause_and_an_undo_does_not_revive_it() {
     let agent = Agent::start_in_memory(&[]);
     register(&agent, "passing", "");
