@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use quorate_api as api;
+use quorate_state::CheckStatus;
 use serde_json::{Value, json};
 
 use super::json::{prune, take};
+use super::ttl_of;
 use crate::convert::show_as_of_service;
 use crate::definition::{CheckDefinition, ServiceDefinition};
 use crate::machine::{StoreKey, maintenance_check};
@@ -49,13 +51,23 @@ pub fn encode(record: &Record, defined: &Defined, all: &BTreeMap<StoreKey, Recor
             let definition = maintenance_check(service_id, notes);
             json!({"Check": shown(&definition, defined, all), "Token": token.exposed, "Source": SOURCE})
         }
-        Record::State { id, status, output, expires_ms } => {
-            json!({"CheckID": id, "Output": output, "Status": status.as_str(), "Expires": expires_ms / 1_000})
+        Record::State { id, status, output, expires_ms } => report(id, *status, output, *expires_ms),
+        // The status that it was registered with. Consul forgets that, but not a report.
+        Record::Status { id, status, output, until_ms } if *status != CheckStatus::Critical && has_ttl(id, all) => {
+            report(id, *status, output, *until_ms)
         }
         Record::Status { .. } | Record::Proxy { .. } => return None,
     };
     prune(&mut file);
     Some(file.to_string().into_bytes())
+}
+
+fn report(id: &str, status: CheckStatus, output: &str, expires_ms: u64) -> Value {
+    json!({"CheckID": id, "Output": output, "Status": status.as_str(), "Expires": expires_ms / 1_000})
+}
+
+fn has_ttl(id: &str, all: &Records) -> bool {
+    all.get(&StoreKey::Check(id.into())).and_then(ttl_of).is_some()
 }
 
 fn service(body: &api::ServiceDefinition, all: &Records) -> Option<Value> {

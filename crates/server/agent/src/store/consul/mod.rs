@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use md5::{Digest as _, Md5};
 use quorate_base::{Host, OpenMode, hex};
@@ -132,6 +133,13 @@ impl Registrations {
         }
         host.disk.sync_directory(directory)
     }
+}
+
+/// The TTL, if this is a valid check with one.
+fn ttl_of(record: &Record) -> Option<Duration> {
+    let Record::Check { definition, .. } = record else { return None };
+    let Check::Ttl(ttl) = CheckDefinition::of_stored((**definition).clone()).ok()?.check else { return None };
+    Some(ttl)
 }
 
 fn md5(id: &str) -> String {
