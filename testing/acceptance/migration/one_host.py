@@ -38,6 +38,12 @@ agent "host" { policy = "read" }
 session "host" { policy = "write" }
 key_prefix "app/" { policy = "write" }
 """
+MIGRATES_WITHOUT_NODES = """
+agent "host" { policy = "write" }
+service_prefix "" { policy = "read" }
+session "host" { policy = "read" }
+"""
+UNKNOWN_TOKEN = "aaaaaaaa-9999-4999-8999-999999999999"
 # A program that runs only while it has its lock, and that systemd would restart together with the agent.
 HOLDER = """[Unit]
 Requires=consul.service
@@ -296,6 +302,30 @@ def the_host_goes_back_with_those_changes(cluster: Cluster) -> None:
     same(addresses("added"), [HOST])
 
 
+def checks_without_a_result_keep_their_locks(cluster: Cluster) -> None:
+    """As right after a takeover, the agent has not read the catalog: here because its token is unknown."""
+    token = json.loads(cluster.machine.must("cat", "/etc/consul.d/consul.json"))["acl"]["tokens"]["agent"]
+    blind = create_token("blind-to-nodes", MIGRATES_WITHOUT_NODES)
+    checks = {"rare": {"TCP": f"{SERVERS[0]}:8300", "Interval": "100000h"}, "silent": {"TTL": "1h"}}
+    for name, check in checks.items():
+        put(HOST, "agent/service/register", {"Name": name, "Check": check | {"Status": "passing"}}, cluster.token)
+        cluster.locks[name] = cluster.lock(name)
+
+    def there_and_back() -> None:
+        put(HOST, "agent/token/agent", {"Token": UNKNOWN_TOKEN})
+        cluster.migrate("host", 0, "runs Quorate")
+        same([get(HOST, "agent/checks")[f"service:{name}"]["Status"] for name in checks], ["critical", "critical"])
+        cluster.migrate(f"host-back -token={blind}", 1, "health/node/host: your token may not read all of it")
+        # Consul can't start without it. The running agent doesn't read this file.
+        cluster.machine.must("sed", "-i", f"s/{UNKNOWN_TOKEN}/{token}/", "/opt/consul/adopted/acl-tokens.json")
+        cluster.migrate("host-back", 0, "runs Consul")
+
+    cluster.move(there_and_back, "consul")
+    for name in checks:
+        del cluster.locks[name]
+        put(HOST, f"agent/service/deregister/{name}", token=cluster.token)
+
+
 def killed_runs_are_completed(cluster: Cluster) -> None:
     cluster.register("latest")
     cluster.locks["latest"] = cluster.lock("latest")
@@ -386,6 +416,7 @@ STEPS = [
     https_has_a_certificate_of_consuls_ca,
     changes_leave_consuls_files_alone,
     the_host_goes_back_with_those_changes,
+    checks_without_a_result_keep_their_locks,
     killed_runs_are_completed,
     a_server_gets_the_settings_of_consuls,
     the_agent_outlasts_consuls_leader,

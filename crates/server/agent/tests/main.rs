@@ -5,6 +5,7 @@ mod http_check;
 mod inherit;
 mod resume;
 mod sidecars;
+mod stand_in;
 mod support;
 mod targets;
 mod transcripts;

@@ -15,8 +15,8 @@ pub(super) const MIGRATE_HELP: &str = "Example: quorate migrate check -http-addr
     check, switch and finish against one of Quorate's servers, with a management token.";
 
 const HOST_HELP: &str = "Example: quorate migrate host -dry-run\n\n\
-    Run it as root on the agent's machine. With ACLs, it needs a token that may write the agent and read its sessions and \
-    services. If a step fails, it restores the old agent. If it is killed, run it again.";
+    Run it as root on the agent's machine. With ACLs, it needs a token that may write the agent and read its node, \
+    sessions and services. If a step fails, it restores the old agent. If it is killed, run it again.";
 
 const SWITCH_HELP: &str = "Example: quorate migrate switch -stop-command=./stop-consul\n\n\
     If it fails or is killed, run it again. Don't start a Consul server that it has stopped, except after `migrate abort`.";

@@ -1,22 +1,23 @@
 //! Keeps the status of checks across a start of Consul.
 //!
-//! Consul starts a registered check as critical, which ends the sessions that depend on it. Only a TTL check keeps its
-//! status. So a TTL check *stands in* during the start, and then the original is registered again. The stand-in's file
-//! holds the original, in a field that Consul ignores.
+//! Consul starts a registered check as critical, which ends the sessions that depend on it. Only a TTL check with a
+//! report keeps its status. So a TTL check that has none gets one. For any other kind, a TTL check *stands in* during the
+//! start, and then the original is registered again. The stand-in's file holds the original, in a field that Consul
+//! ignores.
 //!
 //! A reload would bring the original back too. But if Consul is syncing at that moment, as it is right after a start,
 //! it deregisters all of its services.
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_base::{Host, text_file};
 use serde_json::{Value, json};
 
 use super::json::{prune, take};
-use super::{CHECKS, STATES, at, is_consul_name, list};
+use super::{CHECKS, STATES, at, decode, is_consul_name, list, ttl_of};
 use crate::store::read;
 
 /// The field with the original file.
@@ -37,20 +38,36 @@ pub struct Original {
     file: Value,
 }
 
-/// Replaces these checks, while Consul is stopped. Each id comes with the check's `Status` and `Output`.
+/// Makes Consul start these checks with a status. It must be stopped. Each id comes with its `Status` and `Output`.
 pub fn replace(host: &Host, directory: &Path, statuses: &BTreeMap<String, (String, String)>) -> io::Result<()> {
-    let expires = host.wall.now_ms() / 1_000 + VALIDITY.as_secs();
+    let states = directory.join(STATES);
+    let now = Duration::from_millis(host.wall.now_ms());
     for (name, mut file) in check_files(host, directory)? {
         let id = file["Check"]["CheckID"].as_str().unwrap_or_default().to_owned();
         let Some((status, output)) = statuses.get(&id).filter(|_| file.get(ORIGINAL).is_none()) else { continue };
-        let output = format!("{NOTICE}{output}");
-        let state = json!({"CheckID": id, "Output": output, "Status": status, "Expires": expires});
-        write(host, &directory.join(STATES), &name, &state)?;
-        file[ORIGINAL] = file.clone();
-        file["ChkType"] = json!({"CheckID": id, "TTL": TTL.as_nanos() as u64});
-        write(host, &directory.join(CHECKS), &name, &file)?;
+        let report = |output: &str, validity: Duration| {
+            let state =
+                json!({"CheckID": id, "Output": output, "Status": status, "Expires": (now + validity).as_secs()});
+            // Consul creates the directory with its first report.
+            text_file::replace(&*host.disk, &states, &name, &state.to_string()).map_err(at(&states))
+        };
+        match decode(file.to_string().as_bytes()).unwrap_or_default().iter().find_map(ttl_of) {
+            // It may be newer than the status that was asked for.
+            Some(_) if is_valid_report(host, &states.join(&name), now) => {}
+            Some(ttl) => report(output, ttl)?,
+            None => {
+                report(&format!("{NOTICE}{output}"), VALIDITY)?;
+                file[ORIGINAL] = file.clone();
+                file["ChkType"] = json!({"CheckID": id, "TTL": TTL.as_nanos() as u64});
+                write(host, &directory.join(CHECKS), &name, &file)?;
+            }
+        }
     }
     Ok(())
+}
+
+fn is_valid_report(host: &Host, path: &Path, now: Duration) -> bool {
+    parse(host, path).is_some_and(|state| state["Expires"].as_u64() > Some(now.as_secs()))
 }
 
 /// The checks that have a stand-in.
@@ -94,11 +111,12 @@ impl Original {
 
 /// The readable ones, by name. A running Consul may remove one at any time.
 fn check_files(host: &Host, directory: &Path) -> io::Result<Vec<(String, Value)>> {
-    let parse = |path: &Path| {
-        let file = quorate_json::value(read(host, path).ok()?).ok().filter(Value::is_object)?;
-        Some((path.file_name()?.to_str()?.to_owned(), file))
-    };
-    Ok(list(host, &directory.join(CHECKS), is_consul_name)?.iter().filter_map(|path| parse(path)).collect())
+    let named = |path: &PathBuf| Some((path.file_name()?.to_str()?.to_owned(), parse(host, path)?));
+    Ok(list(host, &directory.join(CHECKS), is_consul_name)?.iter().filter_map(named).collect())
+}
+
+fn parse(host: &Host, path: &Path) -> Option<Value> {
+    quorate_json::value(read(host, path).ok()?).ok().filter(Value::is_object)
 }
 
 fn write(host: &Host, directory: &Path, name: &str, content: &Value) -> io::Result<()> {

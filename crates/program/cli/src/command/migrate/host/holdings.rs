@@ -18,6 +18,7 @@ pub(super) struct Holdings {
     pub(super) agent: Value,
     /// By id.
     pub(super) services: BTreeMap<String, Value>,
+    /// By id. A check without a result has the status and output that the catalog has for it.
     pub(super) checks: BTreeMap<String, Value>,
     /// The node's sessions, with the ids of their checks.
     pub(super) sessions: BTreeMap<String, Vec<String>>,
@@ -31,11 +32,14 @@ impl Holdings {
         let by_id = async |path| quorate_json::from_value(read(path).await?).map_err(|error| error.to_string());
         let agent = read("agent/self").await?;
         let is_ours = ["quorate", "quorate_agent"].iter().any(|tag| agent["Member"]["Tags"][tag].is_string());
-        let sessions = read(&format!("session/node/{}", text(&agent["Config"]["NodeName"]))).await?;
+        let node = text(&agent["Config"]["NodeName"]);
+        let sessions = read(&format!("session/node/{node}")).await?;
+        let mut checks = by_id("agent/checks").await?;
+        complete_from_catalog(&mut checks, &read(&format!("health/node/{node}")).await?);
         Ok(Self {
             program: if is_ours { Program::Quorate } else { Program::Consul },
             services: by_id("agent/services").await?,
-            checks: by_id("agent/checks").await?,
+            checks,
             sessions: items(&sessions).map(|session| (text(&session["ID"]), checks_of(session))).collect(),
             agent,
         })
@@ -69,6 +73,20 @@ impl Holdings {
 
     pub(super) fn summary(&self) -> String {
         format!("services {}, checks {}, sessions {}", self.services.len(), self.checks.len(), self.sessions.len())
+    }
+}
+
+/// An agent that has just started shows a check as critical, without an output, until it knows better. Sessions and DNS
+/// go by the catalog, so that is the status to keep.
+fn complete_from_catalog(checks: &mut BTreeMap<String, Value>, catalog: &Value) {
+    for there in items(catalog) {
+        if let Some(check) = checks.get_mut(&text(&there["CheckID"]))
+            && check["Status"] == "critical"
+            && text(&check["Output"]).is_empty()
+        {
+            check["Status"] = there["Status"].clone();
+            check["Output"] = there["Output"].clone();
+        }
     }
 }
 

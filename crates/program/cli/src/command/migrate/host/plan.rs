@@ -158,16 +158,18 @@ impl Plan {
         }
     }
 
-    /// Consul starts all but TTL checks as critical. A registered one can be helped, but one in a file needs a `status`.
+    /// Consul starts a check as critical, unless it has a report for it. A registered check can be helped, but one in a
+    /// file needs a `status`.
     fn add_checks(&mut self, settings: &Settings, now: &Holdings) {
         let definitions = &settings.definitions;
         let in_files = definitions.services.iter().flat_map(|service| &service.checks).chain(&definitions.checks);
         let in_files = BTreeMap::from_iter(in_files.map(|check| (&check.id, check.status)));
         let mut reset = Vec::new();
-        for (id, check) in now.checks.iter().filter(|(_, it)| it["Type"] != "ttl" && it["Status"] != "critical") {
+        for (id, check) in now.checks.iter().filter(|(_, it)| it["Status"] != "critical") {
             match in_files.get(id) {
                 None => drop(self.kept_checks.insert(id.clone(), (text(&check["Status"]), text(&check["Output"])))),
-                Some(None | Some(CheckStatus::Critical)) => reset.push(id),
+                // A TTL check in a file has a report, or it would be critical.
+                Some(None | Some(CheckStatus::Critical)) if check["Type"] != "ttl" => reset.push(id),
                 Some(_) => {}
             }
         }
