@@ -100,6 +100,19 @@ fn a_report_outlasts_a_slow_restart_even_if_its_check_was_registered_again() {
 }
 
 #[test]
+fn registering_again_renews_a_report() {
+    let host = Host { disk: disk(), ..Host::real() };
+    let definition = || check(r#"{"Name":"ttl","TTL":"30m","Status":"passing"}"#);
+    run(&host, FIRST_START_S, "first", async |agent| {
+        agent.register_check(definition()).await.unwrap();
+        agent.update_ttl("ttl", Passing, "fine".to_owned()).await.unwrap();
+    });
+    run(&host, FIRST_START_S + 20 * 60, "first", async |agent| agent.register_check(definition()).await.unwrap());
+    let status = run(&host, FIRST_START_S + 40 * 60, "first", async |agent| agent.look(|it| it.checks()["ttl"].status));
+    assert_eq!(status, Passing);
+}
+
+#[test]
 fn a_critical_check_stays_critical_when_it_fails_after_a_quick_restart() {
     let mut machine = Machine::new(Arc::new(Settings { boot_id: Some("boot".into()), ..Settings::default() }), 1);
     let thresholds = r#""FailuresBeforeWarning":1,"FailuresBeforeCritical":4"#;

@@ -79,7 +79,7 @@ impl Machine {
         self.check_is_dirty(&id);
         self.start_check(now, &id, &definition);
         if source == Source::Api {
-            self.keep_initial_status(now, &id);
+            self.keep_registered_status(now, &id);
         }
         if gives_up {
             self.watch_critical(now, &id);
@@ -87,10 +87,10 @@ impl Machine {
         self.refresh_aliases(now, &definition.service_id);
     }
 
-    /// Stores a status that a client gave with the definition. After a restart, the definition alone means critical.
-    fn keep_initial_status(&mut self, now: u64, id: &Id) {
-        let is_initial = |entry: &CheckEntry| entry.definition.status == Some(entry.status) && entry.output.is_empty();
-        if self.checks.get(id).is_some_and(|entry| entry.status != CheckStatus::Critical && is_initial(entry)) {
+    /// Stores the status of a check that a client has registered, with its new deadline. After a restart, the definition
+    /// alone means critical.
+    fn keep_registered_status(&mut self, now: u64, id: &Id) {
+        if self.checks.get(id).is_some_and(|entry| entry.status != CheckStatus::Critical) {
             self.keep_status(now, id);
         }
     }
@@ -101,7 +101,7 @@ impl Machine {
         let Some(entry) = self.checks.get(id) else { return };
         if let Check::Ttl(ttl) = entry.definition.check {
             self.timers.set(Timer::Ttl(id.clone()), now.saturating_add(ms(ttl)));
-            self.keep_initial_status(now, id);
+            self.keep_registered_status(now, id);
         }
         let timer = Timer::GiveUp(id.clone());
         if self.timers.at(&timer).is_some() {
