@@ -287,6 +287,16 @@ def changes_leave_consuls_files_alone(cluster: Cluster) -> None:
     same(cluster.consuls_files(), cluster.files)
 
 
+def the_way_back_names_checks_of_sidecars(cluster: Cluster) -> None:
+    put(HOST, "agent/service/register", {"Name": "meshed", "Port": 80, "Connect": {"SidecarService": {}}}, cluster.token)
+    alias = "service:meshed-sidecar-proxy:2"
+    cluster.wait_for("health/state/passing", lambda checks: alias in [check["CheckID"] for check in checks])
+    put(HOST, "session/create", {"Checks": [alias]}, cluster.token)
+    cluster.migrate("host-back -dry-run", 2, f'may start as critical: ["{alias}"] (-accept-loss=sessions)')
+    put(HOST, "agent/service/deregister/meshed", token=cluster.token)
+    cluster.wait_for("catalog/service/meshed-sidecar-proxy", lambda instances: not instances)
+
+
 def the_host_goes_back_with_those_changes(cluster: Cluster) -> None:
     cluster.migrate("host-back", 2, '["service:filed"] (-accept-loss=sessions)', "changed nothing")
     add_status = """sed -i 's/"interval": "3s"/&, "status": "passing"/' /etc/consul.d/consul.json"""
@@ -324,6 +334,20 @@ def checks_without_a_result_keep_their_locks(cluster: Cluster) -> None:
     for name in checks:
         del cluster.locks[name]
         put(HOST, f"agent/service/deregister/{name}", token=cluster.token)
+
+
+def a_failed_move_revives_no_check(cluster: Cluster) -> None:
+    """The move fails at its time-out, because a service has no file. A TTL expires meanwhile."""
+    put(HOST, "agent/service/register", {"Name": "fileless"}, cluster.token)
+    cluster.machine.must("bash", "-ec", "rm $(grep -l fileless /opt/consul/services/*)")
+    put(HOST, "agent/check/register", {"Name": "dying", "TTL": "2s", "Status": "passing"})
+
+    def fail() -> None:
+        cluster.migrate("host -timeout=8s", 1, "were their files removed?", "runs Consul again")
+        same(get(HOST, "agent/checks")["dying"]["Status"], "critical")
+
+    cluster.move(fail, "consul")
+    put(HOST, "agent/check/deregister/dying")
 
 
 def killed_runs_are_completed(cluster: Cluster) -> None:
@@ -415,8 +439,10 @@ STEPS = [
     a_watch_runs_its_handler,
     https_has_a_certificate_of_consuls_ca,
     changes_leave_consuls_files_alone,
+    the_way_back_names_checks_of_sidecars,
     the_host_goes_back_with_those_changes,
     checks_without_a_result_keep_their_locks,
+    a_failed_move_revives_no_check,
     killed_runs_are_completed,
     a_server_gets_the_settings_of_consuls,
     the_agent_outlasts_consuls_leader,

@@ -27,7 +27,7 @@ impl ServiceDefinition {
 }
 
 /// Follows the id and the name of a service in those of its sidecar.
-pub(crate) const SIDECAR_SUFFIX: &str = "-sidecar-proxy";
+pub const SIDECAR_SUFFIX: &str = "-sidecar-proxy";
 
 /// A valid sidecar that may still lack its port.
 #[derive(Clone, Debug, PartialEq)]

@@ -29,7 +29,8 @@ mod url;
 
 pub use agent::{Agent, Refused};
 pub use definition::{
-    Alias, Check, CheckDefinition, Docker, Grpc, Http, ServiceDefinition, Sidecar, Source, Target, Thresholds, Tls,
+    Alias, Check, CheckDefinition, Docker, Grpc, Http, SIDECAR_SUFFIX, ServiceDefinition, Sidecar, Source, Target,
+    Thresholds, Tls,
 };
 pub use envoy::{EnvoyStatus, UNSERVED};
 pub use error::{AgentError, DefinitionError};

@@ -174,6 +174,8 @@ impl Local<'_> {
             }
             // The drop-in goes last: even after a reboot, Consul must not start on its old files.
             Program::Consul => {
+                // A failed move takes long enough for checks to fail. Its agent may not answer at all.
+                let healthy = before.healthy_checks(Holdings::read(&self.client).await.ok().as_ref());
                 self.unit.systemctl(&["stop", ALONE]).await?;
                 match self.hand_back(&plan.directory, plan.is_forced).await {
                     // Quorate has hardly run, so little is missing from them.
@@ -182,7 +184,7 @@ impl Local<'_> {
                     }
                     handed_back => handed_back?,
                 }
-                as_user(plan.owner, || stand_in::replace(&Host::real(), &plan.directory, &plan.kept_checks))?;
+                as_user(plan.owner, || stand_in::replace(&Host::real(), &plan.directory, &healthy))?;
                 self.set_lasting(None).await?;
             }
         }

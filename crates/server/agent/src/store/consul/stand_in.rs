@@ -10,10 +10,10 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
-use quorate_base::{Host, text_file};
+use quorate_base::{Host, OpenMode, text_file};
 use serde_json::{Value, json};
 
 use super::json::{prune, take};
@@ -25,6 +25,9 @@ pub(super) const ORIGINAL: &str = "QuorateOriginal";
 
 /// How long the status is valid: far longer than Consul takes to start. After a later start, the stand-in is critical.
 const VALIDITY: Duration = Duration::from_mins(2);
+
+/// How long a report stays valid at least. Nobody can renew it until Consul has started.
+const GRACE: Duration = Duration::from_secs(30);
 
 /// Consul doesn't stop a TTL's timer when a check of a different kind replaces it, so it must never fire.
 const TTL: Duration = Duration::from_hours(100 * 365 * 24);
@@ -42,37 +45,41 @@ pub struct Original {
 pub fn replace(host: &Host, directory: &Path, statuses: &BTreeMap<String, (String, String)>) -> io::Result<()> {
     let states = directory.join(STATES);
     let now = Duration::from_millis(host.wall.now_ms());
-    for (name, mut file) in check_files(host, directory)? {
+    let mut reports = BTreeMap::from_iter(json_files(host, &states)?);
+    for (name, mut file) in json_files(host, &directory.join(CHECKS))? {
         let id = file["Check"]["CheckID"].as_str().unwrap_or_default().to_owned();
         let Some((status, output)) = statuses.get(&id).filter(|_| file.get(ORIGINAL).is_none()) else { continue };
-        let report = |output: &str, validity: Duration| {
-            let state =
-                json!({"CheckID": id, "Output": output, "Status": status, "Expires": (now + validity).as_secs()});
-            // Consul creates the directory with its first report.
-            text_file::replace(&*host.disk, &states, &name, &state.to_string()).map_err(at(&states))
-        };
+        let report = |output: &str, validity: Duration| json!({"CheckID": id, "Output": output, "Status": status, "Expires": (now + validity).as_secs()});
         match decode(file.to_string().as_bytes()).unwrap_or_default().iter().find_map(ttl_of) {
-            // It may be newer than the status that was asked for.
-            Some(_) if is_valid_report(host, &states.join(&name), now) => {}
-            Some(ttl) => report(output, ttl)?,
+            // A valid report may be newer than the status that was asked for.
+            Some(_) if reports.get(&name).is_some_and(|report| expiry(report) > now) => continue,
+            Some(ttl) => write_report(host, &states, &name, &report(output, ttl.max(GRACE)))?,
             None => {
-                report(&format!("{NOTICE}{output}"), VALIDITY)?;
+                write_report(host, &states, &name, &report(&format!("{NOTICE}{output}"), VALIDITY))?;
                 file[ORIGINAL] = file.clone();
                 file["ChkType"] = json!({"CheckID": id, "TTL": TTL.as_nanos() as u64});
                 write(host, &directory.join(CHECKS), &name, &file)?;
             }
         }
+        reports.remove(&name);
+    }
+    // These include the reports of checks in configuration files.
+    for (name, mut report) in reports {
+        if report["CheckID"].as_str().is_some_and(|id| statuses.contains_key(id)) && expiry(&report) < now + GRACE {
+            report["Expires"] = json!((now + GRACE).as_secs());
+            write_report(host, &states, &name, &report)?;
+        }
     }
     Ok(())
 }
 
-fn is_valid_report(host: &Host, path: &Path, now: Duration) -> bool {
-    parse(host, path).is_some_and(|state| state["Expires"].as_u64() > Some(now.as_secs()))
+fn expiry(report: &Value) -> Duration {
+    Duration::from_secs(report["Expires"].as_u64().unwrap_or_default())
 }
 
 /// The checks that have a stand-in.
 pub fn originals(host: &Host, directory: &Path) -> io::Result<Vec<Original>> {
-    let files = check_files(host, directory)?.into_iter();
+    let files = json_files(host, &directory.join(CHECKS))?.into_iter();
     let originals = files.map(|(name, mut file)| Original { name, file: take(&mut file, ORIGINAL) });
     Ok(originals.filter(|original| original.file.is_object()).collect())
 }
@@ -110,13 +117,21 @@ impl Original {
 }
 
 /// The readable ones, by name. A running Consul may remove one at any time.
-fn check_files(host: &Host, directory: &Path) -> io::Result<Vec<(String, Value)>> {
-    let named = |path: &PathBuf| Some((path.file_name()?.to_str()?.to_owned(), parse(host, path)?));
-    Ok(list(host, &directory.join(CHECKS), is_consul_name)?.iter().filter_map(named).collect())
+fn json_files(host: &Host, directory: &Path) -> io::Result<Vec<(String, Value)>> {
+    let parse = |path: &Path| {
+        let file = quorate_json::value(read(host, path).ok()?).ok().filter(Value::is_object)?;
+        Some((path.file_name()?.to_str()?.to_owned(), file))
+    };
+    Ok(list(host, directory, is_consul_name)?.iter().filter_map(|path| parse(path)).collect())
 }
 
-fn parse(host: &Host, path: &Path) -> Option<Value> {
-    quorate_json::value(read(host, path).ok()?).ok().filter(Value::is_object)
+/// Doesn't sync, since the node has no agent meanwhile, and no report needs to outlast a power failure.
+fn write_report(host: &Host, states: &Path, name: &str, report: &Value) -> io::Result<()> {
+    let path = states.join(name);
+    let open = || host.disk.open(&path, OpenMode::Replace);
+    // Consul creates the directory with its first report.
+    let file = open().or_else(|_| host.disk.create_directory(states).and_then(|()| open()));
+    file.and_then(|file| file.write_at(report.to_string().as_bytes(), 0)).map_err(at(&path))
 }
 
 fn write(host: &Host, directory: &Path, name: &str, content: &Value) -> io::Result<()> {

@@ -18,9 +18,9 @@ pub(super) struct Holdings {
     pub(super) agent: Value,
     /// By id.
     pub(super) services: BTreeMap<String, Value>,
-    /// By id. A check without a result has the status and output that the catalog has for it.
+    /// By id. If Quorate has no result for a check, these are the status and output from the catalog.
     pub(super) checks: BTreeMap<String, Value>,
-    /// The node's sessions, with the ids of their checks.
+    /// The node's sessions, with the ids of their checks. Those that a critical check is about to end are left out.
     pub(super) sessions: BTreeMap<String, Vec<String>>,
 }
 
@@ -35,12 +35,19 @@ impl Holdings {
         let node = text(&agent["Config"]["NodeName"]);
         let sessions = read(&format!("session/node/{node}")).await?;
         let mut checks = by_id("agent/checks").await?;
-        complete_from_catalog(&mut checks, &read(&format!("health/node/{node}")).await?);
+        // Also of Consul, so that a token that is too weak for the way back is refused before the move.
+        let catalog = read(&format!("health/node/{node}")).await?;
+        if is_ours {
+            complete_from_catalog(&mut checks, &catalog);
+        }
+        let is_critical = |id: &String| checks.get(id).is_some_and(|check| check["Status"] == "critical");
+        let sessions = items(&sessions).map(|session| (text(&session["ID"]), checks_of(session)));
+        let sessions = sessions.filter(|(_, ids)| !ids.iter().any(is_critical)).collect();
         Ok(Self {
             program: if is_ours { Program::Quorate } else { Program::Consul },
             services: by_id("agent/services").await?,
             checks,
-            sessions: items(&sessions).map(|session| (text(&session["ID"]), checks_of(session))).collect(),
+            sessions,
             agent,
         })
     }
@@ -67,6 +74,14 @@ impl Holdings {
         Err(format!("it lacks the services or checks {missing:?}; were their files removed?"))
     }
 
+    /// The status and output of each check that is not critical. `later` has the last word on the checks that it has.
+    pub(super) fn healthy_checks(&self, later: Option<&Self>) -> BTreeMap<String, (String, String)> {
+        let mut checks = BTreeMap::from_iter(&self.checks);
+        checks.extend(later.into_iter().flat_map(|later| &later.checks));
+        checks.retain(|_, check| check["Status"] != "critical");
+        checks.into_iter().map(|(id, check)| (id.clone(), (text(&check["Status"]), text(&check["Output"])))).collect()
+    }
+
     pub(super) fn ended_sessions(&self, after: &Self) -> Vec<&String> {
         self.sessions.keys().filter(|id| !after.sessions.contains_key(*id)).collect()
     }
@@ -76,8 +91,8 @@ impl Holdings {
     }
 }
 
-/// An agent that has just started shows a check as critical, without an output, until it knows better. Sessions and DNS
-/// go by the catalog, so that is the status to keep.
+/// After a takeover, Quorate shows a check as critical, without an output, until it has read the catalog. It never writes
+/// that status there, as Consul would.
 fn complete_from_catalog(checks: &mut BTreeMap<String, Value>, catalog: &Value) {
     for there in items(catalog) {
         if let Some(check) = checks.get_mut(&text(&there["CheckID"]))

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use quorate_agent::SIDECAR_SUFFIX;
 use quorate_config::Settings;
 use quorate_config::settings::Mode;
 use quorate_migration::Loss;
@@ -25,8 +26,6 @@ pub(super) struct Plan {
     pub(super) owner: (u32, u32),
     /// Whether Consul's agent will use Quorate's servers.
     pub(super) is_forced: bool,
-    /// The checks that must keep their status when Consul starts, each with that status and its output.
-    pub(super) kept_checks: BTreeMap<String, (String, String)>,
     /// The sessions that would end.
     pub(super) doomed_sessions: Vec<String>,
     pub(super) obstacles: Vec<String>,
@@ -159,31 +158,37 @@ impl Plan {
     }
 
     /// Consul starts a check as critical, unless it has a report for it. A registered check can be helped, but one in a
-    /// file needs a `status`.
+    /// file needs a `status`, and Consul creates a sidecar's default checks anew.
     fn add_checks(&mut self, settings: &Settings, now: &Holdings) {
         let definitions = &settings.definitions;
         let in_files = definitions.services.iter().flat_map(|service| &service.checks).chain(&definitions.checks);
         let in_files = BTreeMap::from_iter(in_files.map(|check| (&check.id, check.status)));
-        let mut reset = Vec::new();
-        for (id, check) in now.checks.iter().filter(|(_, it)| it["Status"] != "critical") {
+        let mut without_status = Vec::new();
+        let mut of_sidecars = Vec::new();
+        for (id, check) in now.checks.iter().filter(|(_, check)| check["Type"] != "ttl") {
             match in_files.get(id) {
-                None => drop(self.kept_checks.insert(id.clone(), (text(&check["Status"]), text(&check["Output"])))),
-                // A TTL check in a file has a report, or it would be critical.
-                Some(None | Some(CheckStatus::Critical)) if check["Type"] != "ttl" => reset.push(id),
-                Some(_) => {}
+                Some(None | Some(CheckStatus::Critical)) => without_status.push(id),
+                None if text(&check["ServiceID"]).ends_with(SIDECAR_SUFFIX) => of_sidecars.push(id),
+                _ => {}
             }
         }
+        self.add_sessions(now, without_status, "these checks, unless you add status = \"passing\" to their files");
+        self.add_sessions(now, of_sidecars, "these checks of sidecars, which Consul may start as critical");
+    }
+
+    /// Notes the sessions that end if Consul starts these checks as critical.
+    fn add_sessions(&mut self, now: &Holdings, mut reset: Vec<&String>, description: &str) {
         reset.retain(|id| now.sessions.values().any(|checks| checks.contains(id)));
         if reset.is_empty() {
             return;
         }
-        let text = "the sessions that depend on these checks, unless you add status = \"passing\" to their files";
+        let text = format!("the sessions that depend on {description}: {reset:?}");
         if now.program == Program::Consul {
-            return self.warnings.push(format!("if the move fails, going back ends {text}: {reset:?}"));
+            return self.warnings.push(format!("if the move fails, going back ends {text}"));
         }
         let doomed = now.sessions.iter().filter(|(_, checks)| checks.iter().any(|id| reset.contains(&id)));
-        self.doomed_sessions = doomed.map(|(id, _)| id.clone()).collect();
-        self.lose("sessions", format!("{text}: {reset:?}"));
+        self.doomed_sessions.extend(doomed.map(|(id, _)| id.clone()));
+        self.lose("sessions", text);
     }
 
     fn lose(&mut self, id: &str, text: String) {
