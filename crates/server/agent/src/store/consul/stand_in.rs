@@ -49,7 +49,10 @@ pub fn replace(host: &Host, directory: &Path, statuses: &BTreeMap<String, (Strin
     for (name, mut file) in json_files(host, &directory.join(CHECKS))? {
         let id = file["Check"]["CheckID"].as_str().unwrap_or_default().to_owned();
         let Some((status, output)) = statuses.get(&id).filter(|_| file.get(ORIGINAL).is_none()) else { continue };
-        let report = |output: &str, validity: Duration| json!({"CheckID": id, "Output": output, "Status": status, "Expires": (now + validity).as_secs()});
+        let report = |output: &str, validity: Duration| {
+            let expires = (now + validity).as_secs();
+            json!({"CheckID": id, "Output": output, "Status": status, "Expires": expires})
+        };
         match decode(file.to_string().as_bytes()).unwrap_or_default().iter().find_map(ttl_of) {
             // A valid report may be newer than the status that was asked for.
             Some(_) if reports.get(&name).is_some_and(|report| expiry(report) > now) => continue,
