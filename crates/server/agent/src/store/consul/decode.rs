@@ -13,8 +13,8 @@ use quorate_api::{self as api, go_json};
 use quorate_state::CheckStatus;
 use serde_json::Value;
 
+use super::ORIGINAL;
 use super::json::{prune, take};
-use super::stand_in;
 use crate::convert::checks_of;
 use crate::definition::{CheckDefinition, ServiceDefinition, Sidecar};
 use crate::machine::{ProxyState, StoreKey, maintenance_of};
@@ -25,7 +25,7 @@ type Decoded = Result<Vec<Record>, Box<dyn Error>>;
 /// The records that stand for a file: one, or two for a sidecar.
 pub fn decode(bytes: &[u8]) -> Result<Vec<Record>, Unusable> {
     let mut file: Value = quorate_json::value(bytes).map_err(|error| Unusable::Damaged(error.to_string()))?;
-    if let Some(original) = file.get_mut(stand_in::ORIGINAL) {
+    if let Some(original) = file.get_mut(ORIGINAL) {
         file = original.take();
     }
     prune(&mut file);

@@ -27,6 +27,9 @@ const SERVICES: &str = "services";
 const CHECKS: &str = "checks";
 const STATES: &str = "checks/state";
 
+/// The field of a stand-in's file that holds the original file.
+const ORIGINAL: &str = "QuorateOriginal";
+
 /// The lengths of Consul's file names: up to 1.10, and since.
 const MD5_DIGITS: usize = 32;
 const SHA256_DIGITS: usize = 64;

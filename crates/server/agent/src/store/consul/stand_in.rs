@@ -17,11 +17,8 @@ use quorate_base::{Host, OpenMode, text_file};
 use serde_json::{Value, json};
 
 use super::json::{prune, take};
-use super::{CHECKS, STATES, at, decode, is_consul_name, list, ttl_of};
+use super::{CHECKS, ORIGINAL, STATES, at, decode, is_consul_name, list, ttl_of};
 use crate::store::read;
-
-/// The field with the original file.
-pub(super) const ORIGINAL: &str = "QuorateOriginal";
 
 /// How long the status is valid: far longer than Consul takes to start. After a later start, the stand-in is critical.
 const VALIDITY: Duration = Duration::from_mins(2);
