@@ -215,7 +215,8 @@ def a_failed_move_is_undone(cluster: Cluster) -> None:
     # Consul starts that check as critical, also when it only comes back.
     filed = cluster.locks.pop("filed")
     hidden = "/etc/systemd/system/consul.service.d/hidden.conf"
-    cluster.machine.put(hidden, "[Service]\nInaccessiblePaths=/usr/local/bin/quorate\n")
+    # If systemd restarted the agent, it would restart the holder too. Without a pause, no command could be quicker.
+    cluster.machine.put(hidden, "[Service]\nInaccessiblePaths=/usr/local/bin/quorate\nRestartSec=0\n")
     cluster.move(lambda: cluster.migrate("host", 1, "the new agent has exited", "runs Consul again"), "consul")
     cluster.machine.must("bash", "-ec", f"rm {hidden}; systemctl daemon-reload")
     same(cluster.machine.show("consul", "DropInPaths"), "")

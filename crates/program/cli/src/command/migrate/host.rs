@@ -29,7 +29,8 @@ use crate::flags::HostFlags;
 
 /// Drop-ins apply in the order of their names, and this one must come last.
 const KILLING: &str = "zzz-quorate-migrate.conf";
-const KILLING_TEXT: &str = "[Service]\nExecStop=\nExecStopPost=\nKillSignal=SIGKILL\n";
+/// If systemd restarted an agent that fails to start, it would also restart the units that have `Requires=` on it.
+const KILLING_TEXT: &str = "[Service]\nExecStop=\nExecStopPost=\nKillSignal=SIGKILL\nRestart=no\n";
 /// The drop-in of release 0.1.2 had this line for good.
 const OLD_LINE: &str = "KillSignal=SIGKILL\n";
 
