@@ -24,6 +24,7 @@ pub mod panics;
 pub mod percent;
 pub mod printable;
 pub mod quote;
+pub mod spelling;
 mod split_mix;
 pub mod strconv;
 pub mod task;
