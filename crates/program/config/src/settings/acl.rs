@@ -15,8 +15,10 @@ pub struct AclSettings {
     pub enforced: Option<AclConfig>,
     /// The agent's own tokens.
     pub tokens: BTreeMap<AgentToken, Secret>,
-    /// Whether tokens that were set through the API are kept in the data directory; by default they are not.
+    /// Whether `acl.enable_token_persistence` is set to true. Only then do Consul and earlier releases use saved tokens.
     pub keeps_tokens: bool,
+    /// Whether tokens that are set through the API are saved in the data directory, which is the default.
+    pub saves_tokens: bool,
 }
 
 impl Resolver<'_> {
@@ -44,6 +46,7 @@ impl Resolver<'_> {
             enforced: self.are_acls_enabled(&config).then_some(config),
             tokens: AgentToken::ALL.into_iter().filter_map(token).collect(),
             keeps_tokens: self.is_on("acl.enable_token_persistence"),
+            saves_tokens: self.flag("acl.enable_token_persistence").unwrap_or(true),
         }
     }
 
