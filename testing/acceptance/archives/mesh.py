@@ -21,7 +21,7 @@ ENTRIES = [
     {"Kind": "service-splitter", "Name": "web", "Splits": [{"Weight": 66.67}, {"Weight": 33.33, "ServiceSubset": "v2"}]},
     {"Kind": "service-router", "Name": "web", "Routes": [ROUTE]},
     {"Kind": "ingress-gateway", "Name": "in", "Listeners": [{"Port": 80, "Services": [{"Name": "db"}]}]},
-    {"Kind": "terminating-gateway", "Name": "out", "Services": [{"Name": "billing", "SNI": "billing.test"}]},
+    {"Kind": "terminating-gateway", "Name": "out", "Services": [{"Name": "billing", "CAFile": "/ca", "SNI": "billing.test"}]},
 ]
 PERMISSION = {"Action": "allow", "HTTP": {"PathExact": "/", "Methods": ["GET"]}}
 # Consul 1.8 has none of these kinds.

@@ -6,8 +6,9 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+from lib.archive import restore_entries
 from lib.checks import same
-from lib.members import MANAGER, QUORATE, Member, eventually
+from lib.members import HTTP_PORT, MANAGER, QUORATE, Member, eventually
 from lib.mixed import Stage
 from server import ACCEPTANCE
 
@@ -102,7 +103,12 @@ def no_condition_of_an_intention_is_lost(stage: Stage) -> None:
         "CAPITALS": {"Sources": [allow]},
     }.items():
         server.must("PUT", "config", {"Kind": "service-defaults", "Name": name, "Protocol": "http"})
-        server.must("PUT", "config", {"Kind": "service-intentions", "Name": name} | fields)
+        entry = {"Kind": "service-intentions", "Name": name} | fields
+        if "JWT" in fields:
+            restore_entries(HTTP_PORT, [entry], MANAGER, server.address)
+            eventually(lambda: server.get("config/service-intentions/jwt"), "the entry was restored")
+        else:
+            server.must("PUT", "config", entry)
         connection = {"Target": name.lower(), "ClientCertURI": f"spiffe://{domain}/ns/default/dc/dc1/svc/web"}
         for member in (server, stage.agent):
             same((name, member.must("POST", "agent/connect/authorize", connection)["Authorized"]), (name, name == "plain"))

@@ -104,7 +104,7 @@ def known_holes_are_closed(stage):
         {"Name": "*", "Action": "deny"},
     ]
     stage.intend("web", "*")
-    stage.write("service-intentions", "vault", Sources=sources)
+    stage.restore("service-intentions", "vault", Sources=[it | {"Precedence": 8 if it["Name"] == "*" else 9} for it in sources])
 
     def answers():
         return {name: name_at(envoy.port, tls=tls) for name, tls in identities.items()}

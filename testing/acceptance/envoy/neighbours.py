@@ -90,7 +90,7 @@ def a_bad_router_leaves_the_other_hosts_of_an_ingress_alone(stage):
         stage.service(name, "http")
         stage.intend("porch", name)
     for name, headers in edits.items():
-        write_as(stage, name, "service-router", Routes=[{"Destination": {"RequestHeaders": {"Set": headers}}}])
+        stage.restore("service-router", name, Routes=[{"Destination": {"RequestHeaders": {"Set": headers}}}])
     stage.write("ingress-gateway", "porch", Listeners=[listener(port, "http", "shop", *edits)])
     gateway = stage.gateway("ingress", "porch", stage.token("porch"))
     becomes("the others answer", lambda: [name_for(f"{it}.ingress.consul", port) for it in ["shop", "discount"]], ["shop", "discount"])
@@ -122,7 +122,7 @@ def links_change_beside(stage, troubled, begin_trouble, **options):
 
 def a_bad_filter_does_not_freeze_a_terminating_gateway(stage):
     def mistype(gateway):
-        write_as(stage, "typo", "service-resolver", Subsets={"v1": {"Filter": "Service.Metadata.version == v1"}})
+        stage.restore("service-resolver", "typo", Subsets={"v1": {"Filter": "Service.Metadata.version == v1"}})
         until("it is reported", lambda: "typo" in repr(stage.status(gateway)["Problems"]))
 
     stage.external("typo")

@@ -13,6 +13,7 @@ from urllib.parse import quote
 import applications
 from applications import LOOPBACK, request
 from lib import tools
+from lib.archive import restore_entries
 from lib.checks import SECONDS_MAX, same
 from lib.sidecars import MANAGEMENT, SETTINGS, Mesh, Process, until
 from server import QUORATE_BIN, Server, free_port
@@ -56,6 +57,11 @@ class Stage(Mesh):
     def write(self, kind, name, **fields):
         # Consul takes none during its first moments.
         until(f"{kind} is written", lambda: self.api("config", {"Kind": kind, "Name": name} | fields))
+
+    def restore(self, kind, name, **fields):
+        """Stores an entry that can't be written, but can come from Consul or an earlier release."""
+        restore_entries(self.agent.http_port, [{"Kind": kind, "Name": name} | fields], MANAGEMENT)
+        until(f"{kind} is restored", lambda: self.api(f"config/{kind}/{name}"))
 
     def delete(self, kind, name):
         same(tools.call(self.agent.http_port, "DELETE", f"config/{kind}/{name}", token=MANAGEMENT) in (True, {}), True)

@@ -8,6 +8,7 @@ import subprocess
 import pytest
 from cluster import ROOT, eventually
 from identities import HTTP_RULES, intend, speak_http
+from lib.archive import restore_entries
 from playwright.sync_api import expect
 
 MARKUP = '<img src=x onerror="alert(1)"> & ünï'
@@ -88,7 +89,8 @@ def test_jwt_requirement_explains_a_denial_and_survives_edits(tab, shop):
     speak_http(shop.agent, "wallet")
     shop.api("config", {"Kind": "jwt-provider", "Name": "sso", "JSONWebKeySet": {"Local": {"Filename": "keys.json"}}})
     jwt = {"Providers": [{"Name": "sso"}]}
-    intend(shop.agent, "wallet", {"Name": "kiosk", "Action": "allow"}, JWT=jwt)
+    kiosk = {"Name": "kiosk", "Action": "allow", "Precedence": 9, "Type": "consul"}
+    restore_entries(shop.agent.http_port, [{"Kind": "service-intentions", "Name": "wallet", "Sources": [kiosk], "JWT": jwt}], ROOT)
     tab.open("connect/check?source=anybody&destination=wallet")
     tab.click("Edit", tab.row("all sources are denied"))
     tab.fill("Description", "in the lobby")

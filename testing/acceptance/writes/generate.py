@@ -75,7 +75,7 @@ def config_entries(name: str) -> list[dict]:
         {"Kind": "service-router", "Name": name, "Routes": [route]},
         {"Kind": "service-splitter", "Name": name, "Splits": [{"Weight": 100, "RequestHeaders": {"Add": {"a": "b"}}}]},
         {"Kind": "ingress-gateway", "Name": f"in-{name}", "Listeners": [listener]},
-        {"Kind": "terminating-gateway", "Name": f"out-{name}", "Services": [{"Name": name, "SNI": "s"}]},
+        {"Kind": "terminating-gateway", "Name": f"out-{name}", "Services": [{"Name": name, "CAFile": "/ca", "SNI": "s"}]},
         {"Kind": "mesh", "TransparentProxy": {"MeshDestinationsOnly": True}},
     ]
 

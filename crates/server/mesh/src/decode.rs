@@ -6,16 +6,19 @@
 use base64::Engine as _;
 use quorate_api::acl::Time;
 use quorate_base::duration::GoDuration;
+use quorate_base::spelling::did_you_mean;
 use serde_json::{Map, Value};
 
 use crate::context::{ERRORS_MAX, ensure, none_of};
-use crate::shape::{Field, Shape, Shown};
-use crate::tree::{is_zero, number, percent};
+use crate::shape::{Field, Shape, Shown, is_spelling_of};
+use crate::tree::{is_blank, is_zero, number, percent};
 
 /// How deeply a proxy's own settings may be nested. Readers of answers and archives have limits of their own.
 const SETTINGS_DEPTH_MAX: usize = 20;
 /// How much of a key an error shows.
-const KEY_CHARS_MAX: usize = 128;
+pub(crate) const KEY_CHARS_MAX: usize = 128;
+/// Consul Enterprise has these in many records. They are accepted anywhere while they are empty.
+const ENTERPRISE_FIELDS: [&str; 2] = ["Namespace", "Partition"];
 
 /// Decodes a record. Unknown keys are errors.
 pub(crate) fn decode(value: &Value, fields: &'static [Field]) -> Result<Value, String> {
@@ -62,7 +65,9 @@ impl Decoder {
         let mut decoded = Map::new();
         for (key, value) in given {
             let Some(field) = fields.iter().find(|field| field.is_called(key)) else {
-                self.note_unknown(&format!("{path}{dot}{key:.KEY_CHARS_MAX$}"));
+                if !is_blank(value) || !ENTERPRISE_FIELDS.iter().any(|name| is_spelling_of(key, name)) {
+                    self.note_unknown(&format!("{path}{dot}{key:.KEY_CHARS_MAX$}"), key, fields);
+                }
                 continue;
             };
             if value.is_null() || field.shown == Shown::Never {
@@ -81,18 +86,39 @@ impl Decoder {
         Ok(Value::Object(decoded))
     }
 
-    fn note_unknown(&mut self, path: &str) {
+    fn note_unknown(&mut self, path: &str, key: &str, fields: &[Field]) {
         // These are in what a client has read, and may write back.
         if matches!(path, "CreateIndex" | "ModifyIndex" | "Hash") || self.unknown.len() == ERRORS_MAX {
             return;
         }
         let is_namespace = path.to_lowercase().ends_with("namespace");
-        let hint = if is_namespace { ", namespaces are a consul enterprise feature" } else { "" };
+        let hint = match is_namespace {
+            true => ", namespaces are a consul enterprise feature".to_owned(),
+            false => did_you_mean(key, fields.iter().map(|field| field.name)),
+        };
         self.unknown.push(format!("invalid config key {path:?}{hint}"));
     }
 }
 
-fn one_or_many(value: &Value) -> &[Value] {
+/// Gives free-form settings the names and types of a table, and leaves out what doesn't fit.
+///
+/// Inherited settings are in CamelCase, and a proxy's own in snake_case. Those come later, and so they win.
+pub(crate) fn respelled(value: &Value, shape: Shape) -> Value {
+    match (shape, value) {
+        (_, Value::Array(items)) if items.len() == 1 => respelled(&items[0], shape),
+        (Shape::Record(fields), Value::Object(given)) => {
+            let known = given.iter().filter_map(|(key, value)| {
+                let field = fields.iter().find(|field| field.is_called(key))?;
+                Some((field.name.to_owned(), respelled(value, field.shape)))
+            });
+            Value::Object(known.filter(|(_, value)| !value.is_null()).collect())
+        }
+        _ if value.is_null() || *value == "" => Value::Null,
+        _ => scalar(value, shape).unwrap_or_default(),
+    }
+}
+
+pub(crate) fn one_or_many(value: &Value) -> &[Value] {
     value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice)
 }
 
@@ -150,7 +176,12 @@ pub(crate) fn scalar(value: &Value, shape: Shape) -> Option<Value> {
 
 /// The value itself is not shown, since it may be a key.
 fn mismatch(path: &str, shape: Shape) -> String {
-    let wanted = match shape {
+    let wanted = described(shape);
+    if path.is_empty() { format!("the body must be {wanted}") } else { format!("'{path}' must be {wanted}") }
+}
+
+pub(crate) fn described(shape: Shape) -> &'static str {
+    match shape {
         Shape::Text | Shape::Lower | Shape::Upper => "a string",
         Shape::Flag => "true or false",
         Shape::Int => "a whole number",
@@ -162,6 +193,5 @@ fn mismatch(path: &str, shape: Shape) -> String {
         Shape::Bytes => "Base64",
         Shape::List(_) => "a list",
         Shape::Any | Shape::Map(_) | Shape::Record(_) => "a single object",
-    };
-    if path.is_empty() { format!("the body must be {wanted}") } else { format!("'{path}' must be {wanted}") }
+    }
 }

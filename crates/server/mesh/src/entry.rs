@@ -4,12 +4,15 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
+use crate::check::check_values;
 use crate::context::ensure;
 use crate::decode::decode;
 use crate::encode::encode;
+use crate::flaw::FieldError;
 use crate::kinds::{GLOBAL, Kind};
+use crate::model::{Destination, Protocol, Resolver, Router, ServiceIntentions, Split, Splitter, Step, View};
 use crate::shape::{KIND, Shape};
-use crate::tree::{self, Tree, WILDCARD};
+use crate::tree::{self, Tree};
 
 /// The largest entry, as JSON. That is room for more than 10,000 intentions with one destination.
 pub const ENTRY_BYTES_MAX: usize = 1 << 20;
@@ -43,7 +46,6 @@ impl Entry {
         let (_, word) = word.ok_or("Payload does not contain a kind/Kind key at the top level")?;
         let kind = Kind::parse(word.as_str().ok_or("Kind value in payload is not a string")?)?;
         let mut entry = Self { kind, tree: decode(value, kind.fields())? };
-        entry.forget_ids();
         entry.normalize();
         Ok(entry)
     }
@@ -65,26 +67,46 @@ impl Entry {
         if self.kind == Kind::Mesh { self.kind.word() } else { self.tree.text("Name") }
     }
 
+    /// Its content, as the type of its kind.
+    pub fn view<T: View>(&self) -> T {
+        T::from_api(&self.tree)
+    }
+
+    /// Refuses a value that can't work. This is only for writes: a stored entry may have one.
+    pub fn check_values(&self) -> Result<(), FieldError> {
+        check_values(&self.tree, self.kind.fields(), "")
+    }
+
+    /// The services that a router, splitter or resolver sends traffic to.
+    pub(crate) fn related_services(&self) -> BTreeSet<String> {
+        fn services<'a>(steps: impl Iterator<Item = Step<'a>>) -> BTreeSet<String> {
+            steps.filter(|it| !it.service.is_empty()).map(|it| it.service.to_owned()).collect()
+        }
+        match self.kind {
+            Kind::Router => {
+                services(self.view::<Router>().routes.iter().flat_map(|it| &it.destination).map(Destination::step))
+            }
+            Kind::Splitter => services(self.view::<Splitter>().splits.iter().map(Split::step)),
+            Kind::Resolver => services(self.view::<Resolver>().steps()),
+            _ => BTreeSet::new(),
+        }
+    }
+
     /// As the API shows it, without indexes.
     pub fn to_json(&self) -> String {
         encode(&self.tree, Shape::Record(self.kind.fields()))
     }
 
-    /// Intentions keep their ids only as long as all writes to their destination go by id.
-    pub(crate) fn forget_ids(&mut self) {
-        for source in self.tree.items_mut("Sources") {
-            for name in ["LegacyID", "LegacyCreateTime", "LegacyUpdateTime"] {
-                source.unset(name);
-            }
-        }
-    }
-
-    pub(crate) fn normalize(&mut self) {
+    fn normalize(&mut self) {
         let tree = &mut self.tree;
         match self.kind {
             Kind::ProxyDefaults => tree.fill("Name", GLOBAL.into()),
-            Kind::ServiceDefaults => tree.get_mut("UpstreamConfig").into_iter().for_each(normalize_upstreams),
-            Kind::Intentions => normalize_sources(tree),
+            Kind::Intentions => {
+                let mut intentions = ServiceIntentions::from_api(tree);
+                intentions.forget_ids();
+                intentions.normalize();
+                *tree = intentions.to_api();
+            }
             Kind::JwtProvider => tree.fill("ClockSkewSeconds", 30.into()),
             Kind::IngressGateway => fill_each(tree, "Listeners", "Protocol", "tcp"),
             Kind::ApiGateway => {
@@ -108,53 +130,13 @@ impl std::fmt::Debug for Entry {
     }
 }
 
-/// The services that a router, splitter or resolver sends traffic to.
-pub(crate) fn related_services(tree: &Value) -> BTreeSet<&str> {
-    let mut places = vec![&tree["Redirect"]];
-    places.extend(tree.items("Routes").iter().map(|route| &route["Destination"]));
-    places.extend(tree.items("Splits"));
-    for (_, failover) in tree["Failover"].pairs() {
-        places.push(failover);
-        places.extend(failover.items("Targets").iter().filter(|target| !target.has("Peer")));
-    }
-    places.into_iter().map(|place| place.text("Service")).filter(|name| !name.is_empty()).collect()
-}
-
-/// The references to JWT providers in a `service-intentions` entry.
-pub(crate) fn jwt_providers(tree: &Value) -> Vec<&str> {
-    let permissions = tree.items("Sources").iter().flat_map(|source| source.items("Permissions"));
-    permissions.chain([tree]).flat_map(|it| it["JWT"].items("Providers")).map(|it| it.text("Name")).collect()
-}
-
 /// Whether a protocol has requests that can be routed.
 pub fn is_http(protocol: &str) -> bool {
-    matches!(protocol, "http" | "http2" | "grpc")
+    Protocol::parse(protocol).is_some_and(Protocol::is_http)
 }
 
 fn fill_each(tree: &mut Value, list: &str, name: &str, default: &str) {
     tree.items_mut(list).iter_mut().for_each(|item| item.fill(name, default.into()));
-}
-
-fn normalize_upstreams(upstreams: &mut Value) {
-    let drop_negative = |upstream: &mut Value| {
-        if upstream.int("ConnectTimeoutMs") < 0 {
-            upstream.unset("ConnectTimeoutMs");
-        }
-    };
-    upstreams.items_mut("Overrides").iter_mut().for_each(drop_negative);
-    upstreams.get_mut("Defaults").into_iter().for_each(drop_negative);
-}
-
-pub(crate) fn normalize_sources(tree: &mut Value) {
-    // The gaps are for wildcards in namespaces, which Consul Enterprise has.
-    let highest = if tree.text("Name") == WILDCARD { 6 } else { 9 };
-    fill_each(tree, "Sources", "Type", "consul");
-    let sources = tree.items_mut("Sources");
-    for source in sources.iter_mut() {
-        let precedence = highest - i64::from(source.text("Name") == WILDCARD);
-        source.set("Precedence", precedence.into());
-    }
-    sources.sort_by_key(|source| -source.int("Precedence"));
 }
 
 fn normalize_rule(rule: &mut Value) {

@@ -97,7 +97,7 @@ fn links<T>(
 }
 
 /// The services that a wildcard includes. For an ingress gateway they are sorted by protocol, and otherwise under none.
-fn in_wildcard(state: &State, reach: Reach) -> BTreeMap<String, Vec<&str>> {
+fn in_wildcard(state: &State, reach: Reach) -> BTreeMap<&'static str, Vec<&str>> {
     let destinations = state.config_entries_of(Kind::ServiceDefaults.word()).filter(|it| it.links.is_destination);
     let registered = state.service_names().chain(state.virtual_ips().map(|it| &*it.service));
     let names = BTreeSet::from_iter(registered.chain(destinations.map(|entry| &*entry.name)));
@@ -105,8 +105,8 @@ fn in_wildcard(state: &State, reach: Reach) -> BTreeMap<String, Vec<&str>> {
     let mut by_protocol = BTreeMap::<_, Vec<_>>::new();
     for name in names.into_iter().filter(|name| *name != WILDCARD && state.is_in_wildcard(reach, name)) {
         let protocol = match reach {
-            Reach::Ingress => chain::summarize(&mut entries, name).map(|chain| chain.protocol).unwrap_or_default(),
-            _ => String::new(),
+            Reach::Ingress => chain::summarize(&mut entries, name).map_or("", |chain| chain.protocol.word()),
+            _ => "",
         };
         by_protocol.entry(protocol).or_default().push(name);
     }

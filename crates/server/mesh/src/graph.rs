@@ -1,38 +1,31 @@
 //! Checks that a write fits the other entries.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
 
-use quorate_state::State;
+use quorate_state::{ConfigEntry, State};
 use serde_json::Value;
 
 use crate::chain::{self, Summary};
-use crate::context::{Checked, ensure, none_of};
-use crate::entry::{is_http, jwt_providers, related_services};
+use crate::context::{Checked, ensure};
+use crate::entry::Entry;
 use crate::kinds::Kind;
 use crate::lookup::Lookup;
-use crate::tree::{Tree, WILDCARD};
+use crate::model::{Protocol, ServiceIntentions};
+use crate::tree::{self, Tree, WILDCARD};
 
 /// The total size of the chains that one write may have to compile: enough for tens of thousands of ordinary ones.
 const COMPILED_BYTES_MAX: usize = 128 << 20;
 
 /// Checks the new content of an entry, which is null if the entry is deleted.
 pub(crate) fn check(state: &State, kind: Kind, name: &str, new: &Value) -> Checked {
-    let mut graph = Graph { entries: Lookup::new(state), chains: BTreeMap::new(), compiled_bytes: 0 };
-    if new.text("MutualTLSMode") == "permissive" && graph.entries.get(kind, name).text("MutualTLSMode") != "permissive"
-    {
-        ensure!(
-            graph.entries.get(Kind::Mesh, Kind::Mesh.word()).has("AllowEnablingPermissiveMutualTLS"),
-            "cannot set MutualTLSMode=permissive because AllowEnablingPermissiveMutualTLS=false in the mesh config entry"
-        );
-    }
-    graph.entries.assume(kind, name, new.clone());
+    let entries = Lookup::assuming(state, kind, name, new);
+    let mut graph = Graph { entries, chains: BTreeMap::new(), compiled_bytes: 0 };
     match kind {
         Kind::ProxyDefaults => graph.everything(),
         Kind::ServiceDefaults | Kind::Router | Kind::Splitter | Kind::Resolver => graph.around(name),
-        Kind::JwtProvider if new.is_null() => graph.provider_is_unused(name),
+        Kind::JwtProvider if new.is_null() => provider_is_unused(state, name),
         _ if new.is_null() => Ok(()),
-        Kind::Intentions => graph.providers_exist(new).and_then(|()| graph.permissions(new)),
+        Kind::Intentions => graph.permissions(name),
         Kind::IngressGateway => {
             name_is_free(state, kind, name, Kind::TerminatingGateway)?;
             graph.listeners(new, &|_| true, |_| false)
@@ -52,6 +45,25 @@ fn name_is_free(state: &State, kind: Kind, name: &str, other: Kind) -> Checked {
     Ok(())
 }
 
+/// The stored entries that may contain a string. Searching is much cheaper than parsing them all.
+fn mentioning<'a>(state: &'a State, kind: Kind, text: &str) -> impl Iterator<Item = &'a ConfigEntry> {
+    let quoted = Value::from(text.to_lowercase()).to_string();
+    let entries = state.config_entries_of(kind.word()).map(|entry| &**entry);
+    entries.filter(move |entry| entry.body.to_lowercase().contains(&quoted))
+}
+
+/// Intentions that name a provider can't be written, but may be stored.
+fn provider_is_unused(state: &State, name: &str) -> Checked {
+    for entry in mentioning(state, Kind::Intentions, name) {
+        ensure!(
+            ServiceIntentions::from_api(&tree::stored(&entry.body)).jwt_providers().all(|used| used != name),
+            "cannot delete jwt provider config entry referenced by an intention. Provider name: {name}, intention name: {}",
+            entry.name
+        );
+    }
+    Ok(())
+}
+
 struct Graph<'a> {
     entries: Lookup<'a>,
     chains: BTreeMap<String, Summary>,
@@ -59,14 +71,6 @@ struct Graph<'a> {
 }
 
 impl Graph<'_> {
-    /// The stored entries that may contain a string. Searching is much cheaper than parsing them all.
-    fn mentioning(&mut self, kind: Kind, text: &str) -> Vec<Rc<Value>> {
-        let quoted = Value::from(text.to_lowercase()).to_string();
-        let state = self.entries.state;
-        let found = state.config_entries_of(kind.word()).filter(|entry| entry.body.to_lowercase().contains(&quoted));
-        found.map(|entry| self.entries.get(kind, &entry.name)).collect()
-    }
-
     fn chain(&mut self, service: &str) -> Result<&Summary, String> {
         if !self.chains.contains_key(service) {
             let summary = chain::summarize(&mut self.entries, service)?;
@@ -85,7 +89,7 @@ impl Graph<'_> {
             }
         }
         self.stored_listeners(&|_| true)?;
-        self.mentioning(Kind::Intentions, "Permissions").iter().try_for_each(|entry| self.permissions(entry))
+        mentioning(state, Kind::Intentions, "Permissions").try_for_each(|entry| self.permissions(&entry.name))
     }
 
     /// Checks a service, and those that send traffic to it.
@@ -94,25 +98,22 @@ impl Graph<'_> {
         let folded = service.to_lowercase();
         let mut affected = BTreeSet::from([folded.clone()]);
         for kind in Kind::ROUTING {
-            for entry in self.mentioning(kind, service) {
-                if related_services(&entry).iter().any(|name| name.to_lowercase() == folded) {
-                    self.chain(entry.text("Name"))?;
-                    affected.insert(entry.text("Name").to_lowercase());
+            for stored in mentioning(self.entries.state, kind, service) {
+                let entry = Entry { kind, tree: tree::stored(&stored.body) };
+                if entry.related_services().iter().any(|name| name.to_lowercase() == folded) {
+                    self.chain(&stored.name)?;
+                    affected.insert(stored.name.to_lowercase());
                 }
             }
         }
         self.stored_listeners(&|name| affected.contains(&name.to_lowercase()))?;
-        for name in &affected {
-            let intentions = self.entries.get(Kind::Intentions, name);
-            self.permissions(&intentions)?;
-        }
-        Ok(())
+        affected.iter().try_for_each(|name| self.permissions(name))
     }
 
     /// A service behind a TCP listener may change its protocol, or it could never be moved to HTTP.
     fn stored_listeners(&mut self, is_affected: &dyn Fn(&str) -> bool) -> Checked {
-        let gateways = self.mentioning(Kind::IngressGateway, "Services");
-        gateways.iter().try_for_each(|gateway| self.listeners(gateway, is_affected, |chain| !chain.is_routed))
+        mentioning(self.entries.state, Kind::IngressGateway, "Services")
+            .try_for_each(|gateway| self.listeners(&tree::stored(&gateway.body), is_affected, |chain| !chain.is_routed))
     }
 
     fn listeners(
@@ -122,13 +123,13 @@ impl Graph<'_> {
         fits_tcp: fn(&Summary) -> bool,
     ) -> Checked {
         for listener in gateway.items("Listeners") {
-            let wanted = listener.text("Protocol");
+            let wanted = Protocol::parse(listener.text("Protocol")).unwrap_or_default();
             let names = listener.items("Services").iter().map(|service| service.text("Name"));
             for name in names.filter(|name| *name != WILDCARD && is_affected(name)) {
                 let chain = self.chain(name)?;
                 ensure!(
-                    chain.protocol == wanted || (wanted == "tcp" && fits_tcp(chain)),
-                    "service {name:?} has protocol {:?}, which does not match defined listener protocol {wanted:?}",
+                    chain.protocol == wanted || (wanted == Protocol::Tcp && fits_tcp(chain)),
+                    "service {name:?} has protocol \"{}\", which does not match defined listener protocol \"{wanted}\"",
                     chain.protocol
                 );
             }
@@ -136,34 +137,14 @@ impl Graph<'_> {
         Ok(())
     }
 
-    fn permissions(&mut self, intentions: &Value) -> Checked {
-        if intentions.items("Sources").iter().any(|source| source.has("Permissions")) {
-            let name = intentions.text("Name");
-            let protocol = &self.chain(name)?.protocol;
+    fn permissions(&mut self, destination: &str) -> Checked {
+        let intentions = self.entries.get_or_default::<ServiceIntentions>(destination);
+        if intentions.sources.iter().any(|source| !source.permissions.is_empty()) {
+            let name = &intentions.name;
+            let protocol = self.chain(name)?.protocol;
             ensure!(
-                is_http(protocol),
-                "service {name:?} has protocol {protocol:?}, which is incompatible with L7 intentions permissions"
-            );
-        }
-        Ok(())
-    }
-
-    fn providers_exist(&mut self, intentions: &Value) -> Checked {
-        let mut missing = Vec::new();
-        for name in jwt_providers(intentions) {
-            if self.entries.get(Kind::JwtProvider, name).text("Name") != name {
-                missing.push(format!("Referenced JWT Provider does not exist. Provider Name: {name}"));
-            }
-        }
-        none_of(&missing)
-    }
-
-    fn provider_is_unused(&mut self, name: &str) -> Checked {
-        for intentions in self.mentioning(Kind::Intentions, name) {
-            ensure!(
-                !jwt_providers(&intentions).contains(&name),
-                "cannot delete jwt provider config entry referenced by an intention. Provider name: {name}, intention name: {}",
-                intentions.text("Name")
+                protocol.is_http(),
+                "service {name:?} has protocol \"{protocol}\", which is incompatible with L7 intentions permissions"
             );
         }
         Ok(())

@@ -1,11 +1,11 @@
 //! Config entries, and what follows from them: intentions, the discovery chain and the defaults of proxies.
 //!
-//! An entry is a tree of JSON values. The tables in `kinds` say which fields each kind has. `decode` reads the many
-//! spellings that Consul accepts, and `encode` writes the one that the API shows. The state stores that text without
-//! reading it. So the leader checks each write in [`plan`], and a release with other rules can't make servers diverge.
-//! Reads are a [`ConfigQuery`].
+//! The types in [`model`] and the tables in `kinds` say which fields each kind has. `decode` reads the many spellings that
+//! Consul accepts, and `encode` writes the one that the API shows. The state stores that text without reading it. So the
+//! leader checks each write in [`plan`], and a release with other rules can't make servers diverge. Reads are a
+//! [`ConfigQuery`].
 //!
-//! Error texts are Consul's, because programs and people search for them.
+//! A single value that can't work is a [`FieldError`]. Other error texts are Consul's, because people search for them.
 //!
 //! **Invariant:** there is no task, socket, file, clock or randomness here. Times and ids are arguments.
 //!
@@ -13,17 +13,20 @@
 
 pub mod archived;
 mod chain;
+mod check;
 mod context;
 mod decode;
 mod defaults;
 mod encode;
 mod entry;
+mod flaw;
 mod gateways;
 pub mod go_hash;
 mod graph;
 mod intentions;
 mod kinds;
 mod lookup;
+pub mod model;
 pub mod parts;
 mod permissions;
 mod plan;
@@ -44,10 +47,12 @@ pub use chain::chain_options;
 pub use context::{Context, Error, Need};
 pub use defaults::{merge_defaults, resolve_defaults};
 pub use entry::{ENTRY_BYTES_MAX, Entry, is_http};
+pub use flaw::{FieldError, Flaw};
 pub use gateways::{check_host_names, check_is_no_server, host_names, linked_services, stored_entry, subset_filter};
-pub use intentions::http::{Comparison, Condition, HttpRequest, Test};
-pub use intentions::{Decision, Identity, Intention, IntentionId, Rules, Verdict};
+pub use intentions::http::{Condition, HttpRequest};
+pub use intentions::{Decision, Identity, IntentionId, Rules, Verdict};
 pub use kinds::Kind;
+pub use model::{Comparison, Intention, Test};
 pub use permissions::{old_value_need, read_need};
 pub use plan::{ConfigRequest, Plan, plan, plan_revert};
 pub use query::{ConfigQuery, Evaluated, Outcome};

@@ -8,14 +8,15 @@ use quorate_state::{ConfigEdit, ConfigEntry, Index, Stamp, State};
 use serde_json::Value;
 
 use crate::context::{Context, Error, Need, ensure};
-use crate::entry::{ENTRY_BYTES_MAX, Entry, related_services};
+use crate::entry::{ENTRY_BYTES_MAX, Entry};
 use crate::gateways::stored_entry;
 use crate::graph;
-use crate::intentions::{Editor, Intention, IntentionId};
+use crate::intentions::{Editor, IntentionId};
 use crate::kinds::Kind;
+use crate::model::{Intention, ServiceIntentions};
 use crate::permissions::write_need;
-use crate::tree::{self, Tree};
-use crate::validate::validate;
+use crate::tree;
+use crate::validate::validate_change;
 use crate::warnings::{of_protocol, warnings};
 
 /// A write. Entries and intentions are in the API's JSON.
@@ -113,7 +114,8 @@ pub fn plan(
         ConfigRequest::UpsertIntention(intention) => (editor.upsert(&parse(intention)?)?, ""),
         ConfigRequest::DeleteIntention(id) => (editor.delete(id)?, ""),
     };
-    let apply = if edited.tree.has("Sources") { put } else { delete };
+    let apply = if edited.sources.is_empty() { delete } else { put };
+    let edited = Entry { kind: Kind::Intentions, tree: edited.to_api() };
     Ok(Plan { id: id.to_owned(), ..apply(state, context, &edited, None)? })
 }
 
@@ -145,9 +147,10 @@ fn replaced<'a>(state: &'a State, context: &Context<'_>, entry: &Entry) -> Resul
 
 fn put(state: &State, context: &Context<'_>, entry: &Entry, cas: Option<Index>) -> Result<Plan, Error> {
     let old = replaced(state, context, entry)?;
-    validate(entry)?;
-    for service in related_services(&entry.tree) {
-        context.require(Need::new(Resource::Service, Access::Read, service))?;
+    let intentions = old.filter(|_| entry.kind == Kind::Intentions).map(|old| tree::stored(&old.body));
+    validate_change(entry, &ServiceIntentions::from_api(&intentions.unwrap_or_default()))?;
+    for service in entry.related_services() {
+        context.require(Need::new(Resource::Service, Access::Read, &service))?;
     }
     let warnings = warnings(entry).into_iter().chain(of_protocol(state, entry)).collect();
     let done = Plan { is_done: true, warnings, ..Plan::default() };

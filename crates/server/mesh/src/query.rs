@@ -1,5 +1,7 @@
 //! Reads. Every answer is the API's JSON, so agents pass on fields that they don't know themselves.
 
+use std::collections::BTreeMap;
+
 use quorate_acl::{Access, Resource};
 use quorate_filter::{Budget, Filter, INTENTIONS, SERVICE_DEFAULTS};
 use quorate_state::{ConfigEntry, State, Topic};
@@ -7,11 +9,10 @@ use serde_json::{Value, json};
 
 use crate::context::{Context, Need, ensure};
 use crate::encode::encode;
-use crate::intentions::{self, IntentionId, Rules};
-use crate::kinds::access::INTENTION;
+use crate::intentions::{self, IntentionId};
 use crate::kinds::{GLOBAL, Kind};
+use crate::model::{ChainOverrides, Intention, Typed, show};
 use crate::permissions::read_need;
-use crate::shape::Shape;
 use crate::tree::{self, Tree, WILDCARD};
 use crate::{chain, defaults, gateways, transparent};
 
@@ -53,13 +54,13 @@ pub enum ConfigQuery {
         /// The service that it connects to.
         destination: String,
     },
-    /// The [`Rules`] of a destination.
+    /// The [`Rules`](crate::Rules) of a destination.
     Rules(String),
     /// A service's discovery chain.
     Chain {
         /// The service.
         service: String,
-        /// From [`chain_options`](crate::chain_options).
+        /// From [`ConfigQuery::chain`].
         options: String,
     },
     /// What [`merge_defaults`](crate::merge_defaults) needs for the proxies of a service.
@@ -103,7 +104,6 @@ pub enum Outcome<'a> {
 
 const MISSING: &str = "null";
 const DENIED: &str = "false";
-pub(crate) const INTENTION_LIST: Shape = Shape::List(&Shape::Record(INTENTION));
 /// Limits on one match. Each name may bring all the intentions with a wildcard again.
 const MATCH_NAMES_MAX: usize = 256;
 const MATCHES_MAX: usize = 50_000;
@@ -123,6 +123,11 @@ impl<'a> Outcome<'a> {
 }
 
 impl ConfigQuery {
+    /// A service's discovery chain, for callers in a datacenter; with the empty name, in that of the server.
+    pub fn chain(service: &str, datacenter: &str, overrides: &ChainOverrides) -> Self {
+        Self::Chain { service: service.into(), options: chain::options(overrides, datacenter) }
+    }
+
     /// The permissions that must be checked before it is evaluated.
     pub fn needs(&self) -> Vec<Need> {
         let intentions = |name: &str| Need::new(Resource::Intention, Access::Read, name);
@@ -245,17 +250,17 @@ impl Reader<'_> {
             ConfigQuery::Entries { kind, filter } => self.entries(kind, filter)?,
             ConfigQuery::Intentions { filter } => self.intentions(filter)?,
             ConfigQuery::Intention(id) => match intentions::find(state, id) {
-                Some(found) if self.shows_intention(&found) => encode(&found, Shape::Record(INTENTION)),
+                Some(found) if self.shows_intention(&found) => show(&found),
                 Some(_) => DENIED.into(),
                 None => MISSING.into(),
             },
             ConfigQuery::Match { by_source: true, names } => matches(state, names, intentions::from_source)?,
             ConfigQuery::Match { by_source: false, names } => matches(state, names, intentions::to_destination)?,
             ConfigQuery::Check { source, destination } => {
-                let rules = Rules::from_value(&intentions::rules(state, context, destination));
+                let rules = intentions::rules(state, context, destination);
                 json!({"Allowed": rules.for_service(source).is_allowed}).to_string()
             }
-            ConfigQuery::Rules(destination) => intentions::rules(state, context, destination).to_string(),
+            ConfigQuery::Rules(destination) => intentions::rules(state, context, destination).to_json(),
             ConfigQuery::Chain { service, options } => chain::compile(state, context, service, options)?,
             ConfigQuery::ServiceDefaults(service) => defaults::collect(state, context, service, None).to_string(),
             ConfigQuery::ProxyDefaults { service, upstreams } => {
@@ -318,9 +323,10 @@ impl Reader<'_> {
     }
 
     /// The owners of both ends may see an intention.
-    fn shows_intention(&mut self, intention: &Value) -> bool {
-        let may_read = |end| (self.context.allows)(Resource::Intention, Access::Read, intention.text(end));
-        let is_shown = may_read("DestinationName") || (!intention.has("SourcePeer") && may_read("SourceName"));
+    fn shows_intention(&mut self, intention: &Intention) -> bool {
+        let may_read = |end: &str| (self.context.allows)(Resource::Intention, Access::Read, end);
+        let is_shown = may_read(&intention.destination_name)
+            || (intention.source_peer.is_empty() && may_read(&intention.source_name));
         self.is_filtered |= !is_shown;
         is_shown
     }
@@ -354,33 +360,33 @@ impl Reader<'_> {
 }
 
 /// The intentions that pass a filter, as the API shows them.
-pub(crate) fn filtered_intentions(intentions: impl Iterator<Item = Value>, filter: &str) -> Result<String, String> {
+pub(crate) fn filtered_intentions(intentions: impl Iterator<Item = Intention>, filter: &str) -> Result<String, String> {
     let filter = Filter::parse(filter, &INTENTIONS).map_err(|error| error.to_string())?;
     let mut budget = Budget::default();
     let mut shown = Vec::new();
-    for intention in intentions {
+    for intention in intentions.map(|it| it.to_api()) {
         if passes(&filter, &intention, &mut budget)? {
             shown.push(intention);
         }
     }
-    Ok(encode(&Value::Array(shown), INTENTION_LIST))
+    Ok(encode(&Value::Array(shown), Vec::<Intention>::SHAPE))
 }
 
 fn passes(filter: &Filter, value: &Value, budget: &mut Budget) -> Result<bool, String> {
     filter.matches(value, budget).map_err(|error| error.to_string())
 }
 
-fn matches(state: &State, names: &[String], find: fn(&State, &str) -> Vec<Value>) -> Result<String, String> {
+fn matches(state: &State, names: &[String], find: fn(&State, &str) -> Vec<Intention>) -> Result<String, String> {
     ensure!(names.len() <= MATCH_NAMES_MAX, "at most {MATCH_NAMES_MAX} names can be matched at once");
-    let mut answer = json!({});
+    let mut answer = BTreeMap::new();
     let mut count = 0;
     for name in names {
         ensure!(count <= MATCHES_MAX, "more than {MATCHES_MAX} intentions match; ask for fewer names at once");
         let found = find(state, unqualified(name));
         count += found.len();
-        answer.set(name, if found.is_empty() { Value::Null } else { Value::Array(found) });
+        answer.insert(name.clone(), Some(found).filter(|found| !found.is_empty()));
     }
-    Ok(encode(&answer, Shape::Map(&INTENTION_LIST)))
+    Ok(show(&answer))
 }
 
 fn with_indexes(entry: &ConfigEntry) -> String {

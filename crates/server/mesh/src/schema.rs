@@ -4,8 +4,8 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::chain;
-use crate::kinds::{Kind, access};
+use crate::kinds::Kind;
+use crate::model::{ChainAnswer, ChainOverrides, Intention};
 use crate::shape::{Field, Shape, Shown};
 
 /// A config entry of this kind, without its indices.
@@ -15,17 +15,17 @@ pub fn entry(kind: Kind) -> Value {
 
 /// An intention on its own.
 pub fn intention() -> Value {
-    record(access::INTENTION)
+    record(Intention::FIELDS)
 }
 
 /// The answer to a request for a discovery chain.
 pub fn chain() -> Value {
-    record(chain::ANSWER)
+    record(ChainAnswer::FIELDS)
 }
 
 /// The body of such a request.
 pub fn chain_overrides() -> Value {
-    record(chain::OVERRIDES)
+    record(ChainOverrides::FIELDS)
 }
 
 fn record(fields: &[Field]) -> Value {

@@ -1,5 +1,9 @@
 //! The types of fields, from which the tables are built.
 
+use serde_json::Value;
+
+use crate::flaw::Flaw;
+
 /// The type of a value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Shape {
@@ -41,6 +45,29 @@ pub(crate) struct Field {
     pub(crate) alias: Option<&'static str>,
     pub(crate) shape: Shape,
     pub(crate) shown: Shown,
+    of_type: Check,
+    pub(crate) rule: Rule,
+}
+
+/// Checks a value that has the right shape.
+pub(crate) type Check = fn(&Value) -> Result<(), Flaw>;
+
+pub(crate) fn accept(_: &Value) -> Result<(), Flaw> {
+    Ok(())
+}
+
+/// What a write must satisfy, besides the field's type. In a list it applies to each item.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Rule {
+    Checked(Check),
+    /// The smallest and the largest number.
+    Between(i64, i64),
+    /// Quorate can't act on it for this reason, so it must be empty.
+    Unserved(&'static str),
+    /// Quorate can't act on one word, for this reason.
+    UnservedWord(&'static str, &'static str),
+    /// It is free-form, but these fields have a type.
+    Settings(&'static [Field]),
 }
 
 /// When the API shows a field.
@@ -56,19 +83,23 @@ pub(crate) enum Shown {
 }
 
 pub(crate) const fn always(name: &'static str, shape: Shape) -> Field {
-    Field { name, alias: None, shape, shown: Shown::Always }
+    Field { name, alias: None, shape, shown: Shown::Always, of_type: accept, rule: Rule::Checked(accept) }
 }
 
 pub(crate) const fn if_set(name: &'static str, shape: Shape) -> Field {
-    Field { name, alias: None, shape, shown: Shown::IfSet }
+    Field { shown: Shown::IfSet, ..always(name, shape) }
 }
 
 pub(crate) const fn if_given(name: &'static str, shape: Shape) -> Field {
-    Field { name, alias: None, shape, shown: Shown::IfGiven }
+    Field { shown: Shown::IfGiven, ..always(name, shape) }
+}
+
+pub(crate) const fn never(name: &'static str, shape: Shape) -> Field {
+    Field { shown: Shown::Never, ..always(name, shape) }
 }
 
 pub(crate) const fn read_only(name: &'static str) -> Field {
-    Field { name, alias: None, shape: Shape::Any, shown: Shown::Never }
+    never(name, Shape::Any)
 }
 
 pub(crate) const fn text(name: &'static str) -> Field {
@@ -91,6 +122,46 @@ pub(crate) const META: Field = if_set("Meta", TEXT_MAP);
 impl Field {
     pub(crate) const fn or(self, alias: &'static str) -> Self {
         Self { alias: Some(alias), ..self }
+    }
+
+    pub(crate) const fn of_type(self, of_type: Check) -> Self {
+        Self { of_type, ..self }
+    }
+
+    /// For a field that Consul stores differently from others of its type.
+    pub(crate) const fn stored_as(self, shape: Shape) -> Self {
+        Self { shape, ..self }
+    }
+
+    pub(crate) const fn checked(self, check: Check) -> Self {
+        Self { rule: Rule::Checked(check), ..self }
+    }
+
+    pub(crate) const fn between(self, min: i64, max: i64) -> Self {
+        Self { rule: Rule::Between(min, max), ..self }
+    }
+
+    pub(crate) const fn unserved(self, reason: &'static str) -> Self {
+        Self { rule: Rule::Unserved(reason), ..self }
+    }
+
+    pub(crate) const fn unserved_if(self, word: &'static str, reason: &'static str) -> Self {
+        Self { rule: Rule::UnservedWord(word, reason), ..self }
+    }
+
+    pub(crate) const fn settings(self, fields: &'static [Field]) -> Self {
+        Self { rule: Rule::Settings(fields), ..self }
+    }
+
+    /// Checks its value, or one item of its list.
+    pub(crate) fn check(&self, value: &Value) -> Result<(), Flaw> {
+        (self.of_type)(value)?;
+        match self.rule {
+            Rule::Checked(check) => check(value),
+            Rule::Between(min, max) => Flaw::unless_in_range(value.as_i64().unwrap_or_default(), min, max),
+            Rule::UnservedWord(word, reason) if *value == word => Err(Flaw::Unserved(reason)),
+            Rule::UnservedWord(..) | Rule::Unserved(_) | Rule::Settings(_) => Ok(()),
+        }
     }
 
     pub(crate) fn is_called(&self, key: &str) -> bool {

@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 use crate::context::{Checked, Context, ensure};
 use crate::intentions;
 use crate::kinds::Kind;
-use crate::tree::{Tree, WILDCARD};
+use crate::model::Action;
+use crate::tree::WILDCARD;
 
 /// A service with its addresses. The first is the one that the servers have assigned.
 pub(crate) fn with_addresses(entry: &VirtualIp) -> Value {
@@ -29,8 +30,8 @@ pub(crate) fn upstreams(state: &State, context: &Context<'_>, service: &str) -> 
     check_format(state)?;
     let mut decisions = BTreeMap::new();
     for intention in intentions::from_source(state, service) {
-        let is_allowed = intention.text("Action") == "allow" || intention.has("Permissions");
-        decisions.entry(fold(intention.text("DestinationName")).into_owned()).or_insert(is_allowed);
+        let is_allowed = intention.action == Action::Allow || !intention.permissions.is_empty();
+        decisions.entry(fold(&intention.destination_name).into_owned()).or_insert(is_allowed);
     }
     let otherwise = decisions.get(WILDCARD).copied().unwrap_or(context.allows_by_default);
     let is_wanted =

@@ -48,7 +48,7 @@ impl Tree for Value {
     }
 
     fn text_or<'a>(&'a self, name: &str, default: &'a str) -> &'a str {
-        if self.text(name).is_empty() { default } else { self.text(name) }
+        or(self.text(name), default)
     }
 
     fn texts(&self, name: &str) -> Vec<&str> {
@@ -99,6 +99,11 @@ impl Tree for Value {
     fn unset(&mut self, name: &str) -> Value {
         self.as_object_mut().and_then(|fields| fields.remove(name)).unwrap_or_default()
     }
+}
+
+/// A text, or the default if that is empty.
+pub(crate) fn or<'a>(text: &'a str, default: &'a str) -> &'a str {
+    if text.is_empty() { default } else { text }
 }
 
 /// A number, without a fraction if it is whole.

@@ -1,25 +1,30 @@
-//! Says which parts of an entry are stored, but have no effect here.
+//! Says which parts of an entry are stored, but have no effect here. Most of those can't be written, and come from
+//! Consul or an earlier release.
 
 use quorate_state::State;
 use serde_json::Value;
 
+use crate::check::flaws;
 use crate::entry::Entry;
 use crate::intentions::http;
-use crate::kinds::{GLOBAL, Kind};
-use crate::lookup::read;
+use crate::kinds::Kind;
+use crate::lookup::Lookup;
+use crate::model::{Action, Extension, ServiceDefaults, ServiceIntentions, Source};
 use crate::tree::{Tree, is_blank};
 
 /// A warning must fit into a header. So it lists only this many names, and this much of each.
 const NAMES_MAX: usize = 8;
 const NAME_CHARS_MAX: usize = 64;
+const FLAW_CHARS_MAX: usize = 256;
 
 /// One sentence for each reason why the entry does less than it says.
 pub fn warnings(entry: &Entry) -> Vec<String> {
     let unused = |reason: &str| vec![format!("it is stored, but has no effect: {reason}")];
     let texts = match entry.kind {
-        Kind::Intentions => of_intentions(&entry.tree),
-        Kind::ServiceDefaults | Kind::ProxyDefaults | Kind::Mesh | Kind::Resolver => of_settings(&entry.tree),
-        Kind::Router | Kind::Splitter | Kind::IngressGateway => Vec::new(),
+        Kind::Intentions => of_intentions(&entry.view()),
+        Kind::ServiceDefaults | Kind::ProxyDefaults => of_extensions(&entry.tree),
+        Kind::Mesh => of_mesh(&entry.tree),
+        Kind::Router | Kind::Splitter | Kind::Resolver | Kind::IngressGateway => Vec::new(),
         Kind::TerminatingGateway => of_origination(&entry.tree),
         Kind::JwtProvider => unused("Quorate does not verify JWTs in the mesh"),
         Kind::ApiGateway | Kind::HttpRoute | Kind::TcpRoute | Kind::InlineCertificate | Kind::FileCertificate => {
@@ -28,41 +33,40 @@ pub fn warnings(entry: &Entry) -> Vec<String> {
         Kind::ExportedServices | Kind::SamenessGroup => unused("Quorate has no cluster peering or partitions"),
         Kind::RequestLimit | Kind::RateLimit => unused("set limits.request_limits on the servers instead"),
     };
-    texts.iter().map(|text| about(entry, text)).collect()
+    let flaws = flaws(&entry.tree, entry.kind.fields(), "");
+    let flaws = flaws.iter().take(NAMES_MAX).map(|flaw| format!("{:.FLAW_CHARS_MAX$}", flaw.to_string()));
+    texts.into_iter().chain(flaws).map(|text| about(entry, &text)).collect()
 }
 
 /// A warning if `service-defaults` turns the global protocol back to TCP, by not naming one.
 pub(crate) fn of_protocol(state: &State, entry: &Entry) -> Option<String> {
-    if entry.kind != Kind::ServiceDefaults || entry.tree.has("Protocol") {
+    if entry.kind != Kind::ServiceDefaults || entry.view::<ServiceDefaults>().protocol.is_some() {
         return None;
     }
-    let global = read(state, Kind::ProxyDefaults, GLOBAL);
-    let protocol = global["Config"].text("protocol");
+    let protocol = Lookup::new(state).global_protocol();
     let text = format!("without Protocol, its discovery chain uses tcp instead of the {protocol} of proxy-defaults");
-    crate::is_http(protocol).then(|| about(entry, &text))
+    protocol.is_http().then(|| about(entry, &text))
 }
 
 fn about(entry: &Entry, text: &str) -> String {
     format!("{}/{:.NAME_CHARS_MAX$}: {text}", entry.kind.word(), entry.name())
 }
 
-fn of_intentions(tree: &Value) -> Vec<String> {
+fn of_intentions(entry: &ServiceIntentions) -> Vec<String> {
     let mut texts = Vec::new();
-    if tree["JWT"].has("Providers") {
-        texts.push("Quorate does not verify JWTs, so these intentions deny all connections".into());
+    if entry.needs_jwt() {
+        texts.push("it requires a JWT, so these intentions deny all connections".into());
     }
-    let mut add = |start: &str, applies: fn(&Value) -> bool| {
-        let sources = tree.items("Sources").iter().filter(|source| applies(source));
-        texts.extend(listed(start, &sources.map(|source| source.text("Name")).collect::<Vec<_>>()));
+    let mut add = |start: &str, applies: fn(&Source) -> bool| {
+        let sources = entry.sources.iter().filter(|source| applies(source));
+        texts.extend(listed(start, &sources.map(|source| source.name.as_str()).collect::<Vec<_>>()));
     };
-    add("Quorate does not verify JWTs, so the permissions that need one deny, for these sources", |source| {
-        source.items("Permissions").iter().any(|permission| permission["JWT"].has("Providers"))
-    });
     add("Envoy would reject their permissions, so these sources are denied", |source| {
-        http::condition(source.items("Permissions"), false).is_err()
+        http::condition(&source.permissions, false).is_err()
     });
-    add("Quorate can't enforce sameness groups, so these sources are denied", |source| source.has("SamenessGroup"));
-    add("Quorate has no cluster peering, so these sources in peers are denied", |source| source.has("Peer"));
+    add("their action is unknown, so these sources are denied", |source| matches!(source.action, Action::Unknown(_)));
+    add("Quorate can't enforce sameness groups, so these sources are denied", |it| !it.sameness_group.is_empty());
+    add("Quorate has no cluster peering, so these sources in peers are denied", |source| !source.peer.is_empty());
     texts
 }
 
@@ -80,24 +84,14 @@ fn of_origination(tree: &Value) -> Vec<String> {
     plain.into_iter().chain(unnamed).collect()
 }
 
-fn of_settings(tree: &Value) -> Vec<String> {
-    let is_unserved = |name: &str, value: &Value| match name {
-        "MutualTLSMode" => value == "permissive",
-        "RateLimits"
-        | "EnvoyExtensions"
-        | "Peering"
-        | "PrioritizeByLocality"
-        | "FailoverPolicy"
-        | "ValidateClusters" => !is_blank(value),
-        _ => false,
-    };
-    let names = tree.pairs().filter(|(name, value)| is_unserved(name, value));
-    let names = Vec::from_iter(names.map(|(name, _)| name.as_str()));
-    let mut texts = Vec::from_iter(listed("these settings are stored, but have no effect", &names));
-    if tree.items("EnvoyExtensions").iter().any(|extension| extension.has("Required")) {
-        texts.push("an extension is required, so its Envoy sidecars deny all connections".into());
-    }
-    texts
+fn of_mesh(tree: &Value) -> Vec<String> {
+    let names = Vec::from_iter(["Peering", "ValidateClusters"].into_iter().filter(|name| !is_blank(&tree[*name])));
+    Vec::from_iter(listed("these settings are stored, but have no effect", &names))
+}
+
+fn of_extensions(tree: &Value) -> Vec<String> {
+    let is_required = tree.items("EnvoyExtensions").iter().any(|extension| Extension::from_api(extension).required);
+    Vec::from_iter(is_required.then(|| "an extension is required, so its Envoy sidecars deny all connections".into()))
 }
 
 fn listed(start: &str, names: &[&str]) -> Option<String> {

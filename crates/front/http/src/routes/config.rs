@@ -1,7 +1,9 @@
-//! `config` and `discovery-chain`. Bodies are decoded here for a quick 400, and validated by the leader.
+//! `config` and `discovery-chain`. Bodies are decoded and their values checked here, for a quick 400. The leader
+//! validates them.
 
 use hyper::Method;
-use quorate_mesh::{ConfigQuery, ConfigRequest, Entry, Kind, chain_options};
+use quorate_mesh::model::ChainOverrides;
+use quorate_mesh::{ConfigQuery, ConfigRequest, Entry, Kind};
 use quorate_protocol::{Configured, calls};
 use serde_json::{Value, json};
 
@@ -56,9 +58,11 @@ pub(super) fn get(call: &Call) -> Result<Ask, Refused> {
 
 pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
     let body = call.take_json_body().await?;
-    let decode = |body: &[u8]| match Entry::from_json(body) {
-        Ok(entry) => Ok(entry.to_json()),
-        Err(error) => Err(Refused::bad_request(format!("Request decoding failed: {error}"))),
+    let decode = |body: &[u8]| {
+        let decoded = Entry::from_json(body);
+        let entry = decoded.map_err(|error| Refused::bad_request(format!("Request decoding failed: {error}")))?;
+        entry.check_values().map_err(|error| Refused::bad_request(error.to_string()))?;
+        Ok(entry.to_json())
     };
     let entry = call.server.decode(body, decode).await?;
     write(&call, ConfigRequest::Put { entry, cas: cas(&call)? }, is_done).await
@@ -84,8 +88,8 @@ pub(super) async fn chain(mut call: Call) -> Result<Outcome, Refused> {
     let service = call.named("Missing chain name")?;
     let overrides =
         if call.head.method == Method::POST { call.take_body(OVERRIDES_BYTES_MAX, None).await? } else { "{}".into() };
-    let options = chain_options(&overrides, &call.parameters.first("compile-dc")).map_err(Refused::bad_request)?;
-    let chain = ConfigQuery::Chain { service, options };
+    let overrides = ChainOverrides::from_json(&overrides).map_err(Refused::bad_request)?;
+    let chain = ConfigQuery::chain(&service, &call.parameters.first("compile-dc"), &overrides);
     let parse = |call: &Call| query(call, chain.clone(), ConfigForm::Derived);
     Ok(ask::answer(call, &parse, false).await)
 }

@@ -83,7 +83,10 @@ fn id_of(done: &Configured) -> Value {
 async fn take_intention(call: &mut Call) -> Result<Intention, Refused> {
     let body = call.take_json_body().await?;
     let decode = |body: &[u8]| {
-        Intention::from_json(body).map_err(|error| Refused::bad_request(format!("{DECODE_FAILED}: {error}")))
+        let decoded = Intention::from_json(body);
+        let intention = decoded.map_err(|error| Refused::bad_request(format!("{DECODE_FAILED}: {error}")))?;
+        intention.check_values().map_err(|error| Refused::bad_request(error.to_string()))?;
+        Ok(intention)
     };
     let intention = call.server.decode(body, decode).await?;
     intention.check_namespaces().map_err(Refused::bad_request)?;

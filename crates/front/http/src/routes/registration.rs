@@ -35,6 +35,8 @@ pub(super) fn registration(body: api::Registration) -> Result<state::Registratio
     if let Some(problem) = service.as_ref().and_then(state::Service::problem) {
         return Err(Refused::bad_request(format!("{DECODE_FAILED}: {problem}")));
     }
+    let settings = service.iter().try_for_each(|service| parts::check_settings(&service.proxy));
+    settings.map_err(|error| Refused::bad_request(error.to_string()))?;
     service.iter().try_for_each(validate_service).map_err(Refused::internal)?;
     let checks = body.check.into_iter().chain(body.checks);
     Ok(state::Registration {
@@ -49,6 +51,7 @@ pub(super) fn registration(body: api::Registration) -> Result<state::Registratio
 pub(super) fn validate_service(service: &state::Service) -> Result<(), String> {
     let ports = parts::shown(&service.ports).part().map_err(|error| error.to_string())?;
     api::ServicePort::check(&ports).map_err(|error| error.to_string())?;
+    parts::check_settings(&service.proxy).map_err(|error| error.to_string())?;
     validate::service(service)
 }
 

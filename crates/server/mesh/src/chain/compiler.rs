@@ -1,11 +1,10 @@
 //! A chain while it is being built.
 
-use serde_json::Value;
+use std::collections::BTreeMap;
 
 use crate::context::{Checked, ensure};
-use crate::kinds::{GLOBAL, Kind};
 use crate::lookup::Lookup;
-use crate::tree::Tree;
+use crate::model::{ChainOverrides, Node, NodeKind, Protocol, Target, Typed};
 
 /// The largest chain. Splitters that lead to splitters multiply, so a few small entries could fill all memory.
 const BYTES_MAX: usize = 4 << 20;
@@ -17,13 +16,13 @@ pub(super) struct Compiler<'a, 's> {
     pub(super) service: &'a str,
     pub(super) datacenter: &'a str,
     pub(super) trust_domain: &'a str,
-    pub(super) overrides: &'a Value,
+    pub(super) overrides: ChainOverrides,
     /// The overrides that made a difference.
-    pub(super) applied: Value,
+    pub(super) applied: ChainOverrides,
     /// The protocol of the services so far.
-    pub(super) protocol: String,
-    pub(super) nodes: Value,
-    pub(super) targets: Value,
+    pub(super) protocol: Option<Protocol>,
+    pub(super) nodes: BTreeMap<String, Node>,
+    pub(super) targets: BTreeMap<String, Target>,
     pub(super) bytes: usize,
 }
 
@@ -33,15 +32,15 @@ impl<'a, 's> Compiler<'a, 's> {
         service: &'a str,
         datacenter: &'a str,
         trust_domain: &'a str,
-        overrides: &'a Value,
+        overrides: ChainOverrides,
     ) -> Self {
         let (applied, protocol, nodes, targets, bytes) = Default::default();
         Self { entries, service, datacenter, trust_domain, overrides, applied, protocol, nodes, targets, bytes }
     }
 
-    /// Accounts for one step, which produced this text.
-    pub(super) fn charge(&mut self, produced: &dyn std::fmt::Display) -> Checked {
-        self.bytes += STEP_BYTES + produced.to_string().len();
+    /// Accounts for one step, which produced this.
+    pub(super) fn charge(&mut self, produced: &impl Typed) -> Checked {
+        self.bytes += STEP_BYTES + produced.write().to_string().len();
         ensure!(
             self.bytes <= BYTES_MAX,
             "discovery chain {:?} is too large: it exceeds {BYTES_MAX} bytes",
@@ -51,38 +50,37 @@ impl<'a, 's> Compiler<'a, 's> {
     }
 
     /// Adds a node, whose key is `TYPE:NAME`.
-    pub(super) fn add_node(&mut self, key: &str, mut node: Value) -> Checked {
+    pub(super) fn add_node(&mut self, key: &str, node: Node) -> Checked {
         let (kind, name) = key.split_once(':').unwrap_or_default();
-        node.set("Type", kind.into());
-        node.set("Name", name.into());
+        let node = Node { kind: NodeKind::parse(kind), name: name.into(), ..node };
         self.charge(&node)?;
-        self.nodes.set(key, node);
+        self.nodes.insert(key.into(), node);
         Ok(())
     }
 
-    /// The override with this name if there is one, or else the configured value.
-    pub(super) fn overridden(&mut self, name: &str, configured: Value) -> Value {
-        if !self.overrides.has(name) || self.overrides[name] == configured {
+    /// The override in a field if there is one, or else the configured value.
+    pub(super) fn overridden<T>(&mut self, field: fn(&mut ChainOverrides) -> &mut T, configured: T) -> T
+    where
+        T: Copy + Default + PartialEq,
+    {
+        let wanted = *field(&mut self.overrides);
+        if wanted == T::default() || wanted == configured {
             return configured;
         }
-        self.applied.set(name, self.overrides[name].clone());
-        self.overrides[name].clone()
+        *field(&mut self.applied) = wanted;
+        wanted
     }
 
-    /// Checks that a service speaks the chain's protocol. As in Consul, `service-defaults` without one means TCP.
+    /// Checks that a service speaks the chain's protocol.
     pub(super) fn include(&mut self, service: &str) -> Checked {
-        let own = self.entries.get(Kind::ServiceDefaults, service);
-        let global = self.entries.get(Kind::ProxyDefaults, GLOBAL);
-        let settings = if own.is_null() { &global["Config"] } else { &*own };
-        let protocol = settings.text_or("protocol", settings.text_or("Protocol", "tcp")).to_lowercase();
+        let protocol = self.entries.protocol(service);
         self.charge(&protocol)?;
+        let so_far = *self.protocol.get_or_insert(protocol);
         ensure!(
-            self.protocol.is_empty() || self.protocol == protocol,
-            "discovery chain {:?} uses inconsistent protocols; service {service:?} has {protocol:?} which is not {:?}",
-            self.service,
-            self.protocol
+            so_far == protocol,
+            "discovery chain {:?} uses inconsistent protocols; service {service:?} has \"{protocol}\" which is not \"{so_far}\"",
+            self.service
         );
-        self.protocol = protocol;
         Ok(())
     }
 }

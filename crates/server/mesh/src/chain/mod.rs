@@ -1,53 +1,68 @@
 //! The discovery chain: the graph from a service's name through its router, splitters and resolvers to the instances.
 
 mod compiler;
-mod fields;
 mod resolve;
 mod route;
 mod target;
 
+use quorate_base::spelling::did_you_mean;
 use quorate_state::State;
-use serde_json::{Value, json};
 
 use self::compiler::Compiler;
-pub(crate) use self::fields::ANSWER;
-#[cfg(feature = "schema")]
-pub(crate) use self::fields::OVERRIDES;
+use crate::check::check_values;
 use crate::context::{Context, ensure};
 use crate::decode::decode;
-use crate::encode::encode;
+use crate::flaw::{FieldError, Flaw};
 use crate::go_hash::{fnv, pair};
-use crate::kinds::{GLOBAL, Kind};
+use crate::kinds::GLOBAL;
 use crate::lookup::Lookup;
-use crate::shape::Shape;
+use crate::model::{Chain, ChainAnswer, ChainOverrides, GatewayMode, Protocol, ProxyDefaults, ServiceDefaults, show};
 use crate::tree::{self, DEFAULT, Tree};
 
 /// What other entries have to agree with.
 pub(crate) struct Summary {
-    pub(crate) protocol: String,
+    pub(crate) protocol: Protocol,
     /// Whether it has a router or a splitter.
     pub(crate) is_routed: bool,
     /// Roughly its size.
     pub(crate) bytes: usize,
 }
 
-/// The options of a query, from a request's body and the datacenter to compile for, which may be empty.
-pub fn chain_options(overrides: &[u8], datacenter: &str) -> Result<String, String> {
-    let decoded = tree::parse(overrides).and_then(|tree| decode(&tree, fields::OVERRIDES));
-    let mut options = decoded.map_err(|error| format!("Request decoding failed: {error}"))?;
-    let mode = options["OverrideMeshGateway"].text("Mode");
-    ensure!(["", "none", "local", "remote"].contains(&mode), "Invalid OverrideMeshGateway.Mode parameter");
+impl ChainOverrides {
+    /// Decodes a request's body, and refuses what can't work.
+    pub fn from_json(body: &[u8]) -> Result<Self, String> {
+        let decoded = tree::parse(body).and_then(|tree| decode(&tree, Self::FIELDS));
+        let decoded = decoded.map_err(|error| format!("Request decoding failed: {error}"))?;
+        match check_values(&decoded, Self::FIELDS, "") {
+            Ok(()) => Ok(Self::from_api(&decoded)),
+            Err(FieldError { flaw: Flaw::UnknownWord { given, known }, .. }) if known == GatewayMode::WORDS => {
+                let hint = did_you_mean(&given, known.iter().copied());
+                Err(format!("Invalid OverrideMeshGateway.Mode parameter{hint}"))
+            }
+            Err(error) => Err(error.to_string()),
+        }
+    }
+}
+
+/// The options of a query. The datacenter to compile for may be empty.
+pub(crate) fn options(overrides: &ChainOverrides, datacenter: &str) -> String {
+    let mut options = overrides.to_api();
     options.fill("Datacenter", datacenter.into());
-    Ok(options.to_string())
+    options.to_string()
+}
+
+/// The options of a query, from the JSON of its overrides.
+pub fn chain_options(overrides: &[u8], datacenter: &str) -> Result<String, String> {
+    Ok(options(&ChainOverrides::from_config(&tree::parse(overrides)?), datacenter))
 }
 
 /// Checks that a chain can be compiled. Entries are copied to all datacenters; like Consul, this assumes `dc1`.
 pub(crate) fn summarize(entries: &mut Lookup<'_>, service: &str) -> Result<Summary, String> {
-    let mut compiler = Compiler::new(entries, service, "dc1", "", &Value::Null);
+    let mut compiler = Compiler::new(entries, service, "dc1", "", ChainOverrides::default());
     let start = route::start(&mut compiler)?;
     Ok(Summary {
-        is_routed: !compiler.nodes[&start].has("Resolver"),
-        protocol: compiler.protocol,
+        is_routed: compiler.nodes[&start].resolver.is_none(),
+        protocol: compiler.protocol.unwrap_or_default(),
         bytes: compiler.bytes,
     })
 }
@@ -57,34 +72,42 @@ pub(crate) fn compile(state: &State, context: &Context<'_>, service: &str, optio
     ensure!(!context.trust_domain.is_empty(), "no cluster ca config setup");
     let mut entries = Lookup::new(state);
     let options = tree::stored(options);
-    let own = entries.get(Kind::ServiceDefaults, service);
-    let global = entries.get(Kind::ProxyDefaults, GLOBAL);
+    let own = entries.get_or_default::<ServiceDefaults>(service);
+    let global = entries.get_or_default::<ProxyDefaults>(GLOBAL);
     let datacenter = options.text_or("Datacenter", context.datacenter);
-    let mut compiler = Compiler::new(&mut entries, service, datacenter, context.trust_domain, &options);
+    let overrides = ChainOverrides::from_api(&options);
+    let mut compiler = Compiler::new(&mut entries, service, datacenter, context.trust_domain, overrides);
     let start = route::start(&mut compiler).map_err(|error| format!("failed to compile discovery chain: {error}"))?;
-    let protocol = compiler.overridden("OverrideProtocol", compiler.protocol.as_str().into());
-    let resolver = &compiler.nodes[&start]["Resolver"];
-    let is_default = resolver.has("Default") && compiler.targets[resolver.text("Target")].text("Service") == service;
-    let extensions = [global.items("EnvoyExtensions"), own.items("EnvoyExtensions")].concat();
-    let answer = json!({"Chain": {
-        "ServiceName": service, "Namespace": DEFAULT, "Partition": DEFAULT, "Datacenter": datacenter,
-        "CustomizationHash": customization_hash(&compiler.applied), "Default": is_default, "Protocol": protocol,
-        "ServiceMeta": own["Meta"], "EnvoyExtensions": extensions,
-        "StartNode": start, "Nodes": compiler.nodes, "Targets": compiler.targets,
-    }});
-    Ok(encode(&answer, Shape::Record(ANSWER)))
+    let protocol = compiler.overridden(|it| &mut it.protocol, compiler.protocol).unwrap_or_default();
+    let resolver = compiler.nodes[&start].resolver.as_ref();
+    let chain = Chain {
+        service_name: service.into(),
+        namespace: DEFAULT.into(),
+        partition: DEFAULT.into(),
+        datacenter: datacenter.into(),
+        customization_hash: customization_hash(&compiler.applied),
+        is_default: resolver.is_some_and(|it| it.is_default && compiler.targets[&it.target].service == service),
+        protocol,
+        service_meta: own.meta.clone(),
+        envoy_extensions: [&global.envoy_extensions[..], &own.envoy_extensions].concat(),
+        start_node: start,
+        nodes: compiler.nodes,
+        targets: compiler.targets,
+    };
+    Ok(show(&ChainAnswer { chain: Some(chain) }))
 }
 
 /// Tells apart the chains of one service that differ by their overrides. The official client's tests expect its value.
-fn customization_hash(applied: &Value) -> String {
-    if applied.is_null() {
+fn customization_hash(applied: &ChainOverrides) -> String {
+    if *applied == ChainOverrides::default() {
         return String::new();
     }
     let text = |text: &str| fnv(text.as_bytes());
-    let gateway = text("MeshGatewayConfig") ^ pair(text("Mode"), text(applied["OverrideMeshGateway"].text("Mode")));
+    let mode = applied.mesh_gateway.mode.map_or("", GatewayMode::word);
+    let timeout_ns = applied.connect_timeout.as_nanos() as u64;
     let hash = text("")
-        ^ pair(text("OverrideMeshGateway"), gateway)
-        ^ pair(text("OverrideProtocol"), text(applied.text("OverrideProtocol")))
-        ^ pair(text("OverrideConnectTimeout"), fnv(&applied.duration("OverrideConnectTimeout").0.to_le_bytes()));
+        ^ pair(text("OverrideMeshGateway"), text("MeshGatewayConfig") ^ pair(text("Mode"), text(mode)))
+        ^ pair(text("OverrideProtocol"), text(applied.protocol.map_or("", Protocol::word)))
+        ^ pair(text("OverrideConnectTimeout"), fnv(&timeout_ns.to_le_bytes()));
     format!("{hash:x}").chars().take(8).collect()
 }

@@ -1,40 +1,50 @@
 //! The last stage of a chain: redirects, subsets and failover.
 
 use std::rc::Rc;
-
-use serde_json::{Value, json};
+use std::time::Duration;
 
 use super::compiler::Compiler;
-use super::target::Target;
+use super::target::TargetId;
 use crate::context::{Checked, ensure};
-use crate::kinds::{GLOBAL, Kind};
-use crate::tree::{Tree, WILDCARD};
+use crate::kinds::GLOBAL;
+use crate::model::{
+    Failover, FailoverTarget, FailoverTargets, Node, ProxyDefaults, Resolver, ResolverNode, ServiceDefaults, Step,
+    TransparentProxy,
+};
+use crate::tree::WILDCARD;
 
 /// How many redirects may follow each other.
 const REDIRECTS_MAX: usize = 64;
 /// Consul's default.
-const CONNECT_TIMEOUT: &str = "5s";
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Adds the resolver for a target, and returns its key.
-pub(super) fn resolver(compiler: &mut Compiler<'_, '_>, target: Target) -> Result<String, String> {
+pub(super) fn resolver(compiler: &mut Compiler<'_, '_>, target: TargetId) -> Result<String, String> {
     let (target, entry) = follow(compiler, target)?;
     let id = target.id();
     let key = format!("resolver:{id}");
-    if !compiler.nodes.has(&key) {
-        let failover = failover(compiler, &target, &entry)?;
-        let is_default = entry.pairs().all(|(name, _)| matches!(name.as_str(), "Kind" | "Name" | "Meta"));
-        let resolver = json!({
-            "Default": is_default, "Target": id, "ConnectTimeout": compiler.targets[&id]["ConnectTimeout"],
-            "RequestTimeout": entry.duration("RequestTimeout").0, "Failover": failover,
-        });
-        compiler.add_node(&key, json!({"Resolver": resolver, "LoadBalancer": entry["LoadBalancer"]}))?;
+    if !compiler.nodes.contains_key(&key) {
+        let resolver = ResolverNode {
+            failover: failover(compiler, &target, &entry)?,
+            is_default: sets_nothing(&entry),
+            connect_timeout: compiler.targets[&id].connect_timeout,
+            request_timeout: entry.request_timeout,
+            target: id,
+        };
+        let node = Node { resolver: Some(resolver), load_balancer: entry.load_balancer.clone(), ..Node::default() };
+        compiler.add_node(&key, node)?;
     }
     Ok(key)
 }
 
+fn sets_nothing(entry: &Resolver) -> bool {
+    let Resolver { kind, name, meta, .. } = entry;
+    *entry == Resolver { kind: kind.clone(), name: name.clone(), meta: meta.clone(), ..Resolver::default() }
+}
+
 /// Follows redirects and default subsets, and adds the target where they end. Returns that with its resolver entry.
-fn follow(compiler: &mut Compiler<'_, '_>, mut target: Target) -> Result<(Target, Rc<Value>), String> {
-    let mut visited: Vec<Target> = Vec::new();
+fn follow(compiler: &mut Compiler<'_, '_>, mut target: TargetId) -> Result<(TargetId, Rc<Resolver>), String> {
+    let mut visited: Vec<TargetId> = Vec::new();
     loop {
         compiler.charge(&target.id())?;
         if target.peer.is_empty() {
@@ -42,80 +52,91 @@ fn follow(compiler: &mut Compiler<'_, '_>, mut target: Target) -> Result<(Target
         }
         let is_new = !visited.contains(&target);
         visited.push(target.clone());
-        let path = || visited.iter().map(Target::id).collect::<Vec<_>>().join(" -> ");
+        let path = || visited.iter().map(TargetId::id).collect::<Vec<_>>().join(" -> ");
         ensure!(is_new, "detected circular resolver redirect: [{}]", path());
         ensure!(visited.len() <= REDIRECTS_MAX, "more than {REDIRECTS_MAX} resolver redirects follow each other");
-        let entry = compiler.entries.get(Kind::Resolver, &target.service);
-        match entry.get("Redirect").map(|to| target.moved(to)) {
+        let entry = compiler.entries.get_or_default::<Resolver>(&target.service);
+        match entry.redirect.as_ref().map(|to| target.moved(to.step())) {
             Some(next) if next != target => target = next,
-            _ if target.subset.is_empty() && target.peer.is_empty() && entry.has("DefaultSubset") => {
-                target.subset = entry.text("DefaultSubset").into();
+            _ if target.subset.is_empty() && target.peer.is_empty() && !entry.default_subset.is_empty() => {
+                target.subset.clone_from(&entry.default_subset);
             }
             _ => return add_target(compiler, &target, &entry).map(|()| (target, entry)),
         }
     }
 }
 
-fn add_target(compiler: &mut Compiler<'_, '_>, target: &Target, resolver: &Value) -> Checked {
-    let Target { service, subset, .. } = target;
+fn add_target(compiler: &mut Compiler<'_, '_>, id: &TargetId, resolver: &Resolver) -> Checked {
+    let TargetId { service, subset, .. } = id;
     ensure!(
-        subset.is_empty() || resolver["Subsets"].has(subset),
+        subset.is_empty() || resolver.subsets.contains_key(subset),
         "service {service:?} does not have a subset named {subset:?}"
     );
-    if compiler.targets.has(&target.id()) {
+    if compiler.targets.contains_key(&id.id()) {
         return Ok(());
     }
-    let own = compiler.entries.get(Kind::ServiceDefaults, service);
-    let global = compiler.entries.get(Kind::ProxyDefaults, GLOBAL);
-    let mut shown = target.show(compiler.trust_domain);
-    let timeout = resolver.text_or("ConnectTimeout", CONNECT_TIMEOUT);
-    shown.set("ConnectTimeout", compiler.overridden("OverrideConnectTimeout", timeout.into()));
-    shown.set("Subset", resolver["Subsets"][subset].clone());
-    for entry in [resolver, &*global].into_iter().filter(|_| target.peer.is_empty()) {
-        shown.fill("PrioritizeByLocality", entry["PrioritizeByLocality"].clone());
-    }
-    if own.has("ExternalSNI") {
-        for (field, what) in [("Redirect", "redirects"), ("Subsets", "subsets"), ("Failover", "failover")] {
-            ensure!(
-                !resolver.has(field),
-                "service {service:?} has an external SNI set; cannot define {what} for external services"
-            );
+    let own = compiler.entries.get_or_default::<ServiceDefaults>(service);
+    let global = compiler.entries.get_or_default::<ProxyDefaults>(GLOBAL);
+    let mut target = id.to_target(compiler.trust_domain);
+    let timeout = if resolver.connect_timeout.is_zero() { CONNECT_TIMEOUT } else { resolver.connect_timeout };
+    target.connect_timeout = compiler.overridden(|it| &mut it.connect_timeout, timeout);
+    target.subset = resolver.subsets.get(subset).cloned().unwrap_or_default();
+    let mut localities = resolver.prioritize_by_locality.iter().chain(&global.prioritize_by_locality);
+    target.prioritize_by_locality = localities.find(|it| it.mode.is_some() && id.peer.is_empty()).cloned();
+    if own.external_sni.is_empty() {
+        let mode = own.mesh_gateway.mode.or(global.mesh_gateway.mode);
+        target.mesh_gateway.mode = compiler.overridden(|it| &mut it.mesh_gateway.mode, mode);
+        if own.transparent_proxy.dialed_directly || global.transparent_proxy.dialed_directly {
+            target.transparent_proxy = Some(TransparentProxy { dialed_directly: true, ..TransparentProxy::default() });
         }
-        shown.set("SNI", own["ExternalSNI"].clone());
-        shown.set("External", true.into());
     } else {
-        let mode = own["MeshGateway"].text_or("Mode", global["MeshGateway"].text("Mode"));
-        shown.set("MeshGateway", compiler.overridden("OverrideMeshGateway", json!({"Mode": mode})));
-        if [&own, &global].iter().any(|entry| entry["TransparentProxy"].has("DialedDirectly")) {
-            shown.set("TransparentProxy", json!({"DialedDirectly": true}));
-        }
+        check_external(service, resolver)?;
+        target.sni.clone_from(&own.external_sni);
+        target.is_external = true;
     }
-    compiler.charge(&shown)?;
-    compiler.targets.set(&target.id(), shown);
+    compiler.charge(&target)?;
+    compiler.targets.insert(id.id(), target);
     Ok(())
 }
 
-/// Null if there is none. The failover of a failover's target doesn't count.
-fn failover(compiler: &mut Compiler<'_, '_>, from: &Target, resolver: &Value) -> Result<Value, String> {
-    let rules = &resolver["Failover"];
-    let Some(rule) = rules.get(&from.subset).or_else(|| rules.get(WILDCARD)) else { return Ok(Value::Null) };
-    let places = if rule.has("Targets") { rule.items("Targets") } else { std::slice::from_ref(rule) };
-    let mut ids = Vec::new();
-    for place in places {
-        let mut datacenters = place.texts("Datacenters");
-        if datacenters.is_empty() {
-            datacenters.push(place.text_or("Datacenter", &from.datacenter));
-        }
-        for datacenter in datacenters {
-            let mut target = from.moved(place);
-            target.datacenter = datacenter.into();
-            compiler.charge(&target.id())?;
-            if target != *from {
-                ids.push(follow(compiler, target)?.0.id());
-            }
+fn check_external(service: &str, resolver: &Resolver) -> Checked {
+    for (is_set, what) in [
+        (resolver.redirect.is_some(), "redirects"),
+        (!resolver.subsets.is_empty(), "subsets"),
+        (!resolver.failover.is_empty(), "failover"),
+    ] {
+        ensure!(!is_set, "service {service:?} has an external SNI set; cannot define {what} for external services");
+    }
+    Ok(())
+}
+
+/// The failover of a failover's target doesn't count.
+fn failover(
+    compiler: &mut Compiler<'_, '_>,
+    from: &TargetId,
+    resolver: &Resolver,
+) -> Result<Option<FailoverTargets>, String> {
+    let rules = &resolver.failover;
+    let Some(rule) = rules.get(&from.subset).or_else(|| rules.get(WILDCARD)) else { return Ok(None) };
+    let mut targets = Vec::new();
+    for step in steps(rule) {
+        let target = from.moved(step);
+        compiler.charge(&target.id())?;
+        if target != *from {
+            targets.push(follow(compiler, target)?.0.id());
         }
     }
-    let global = compiler.entries.get(Kind::ProxyDefaults, GLOBAL);
-    let policy = rule.get("Policy").unwrap_or(&global["FailoverPolicy"]);
-    Ok(if ids.is_empty() { Value::Null } else { json!({"Targets": ids, "Policy": policy}) })
+    let global = compiler.entries.get_or_default::<ProxyDefaults>(GLOBAL);
+    let policy = rule.policy.as_ref().or(global.failover_policy.as_ref()).cloned();
+    Ok((!targets.is_empty()).then_some(FailoverTargets { targets, policy }))
+}
+
+fn steps(rule: &Failover) -> Vec<Step<'_>> {
+    if !rule.targets.is_empty() {
+        rule.targets.iter().map(FailoverTarget::step).collect()
+    } else if rule.datacenters.is_empty() {
+        vec![rule.step()]
+    } else {
+        rule.datacenters.iter().map(|datacenter| Step { datacenter, ..rule.step() }).collect()
+    }
 }

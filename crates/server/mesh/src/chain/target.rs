@@ -1,21 +1,20 @@
-//! A set of instances that traffic can go to.
+//! Which set of instances a chain has come to.
 
-use serde_json::{Value, json};
-
-use crate::tree::{DEFAULT, Tree};
+use crate::model::{Step, Target};
+use crate::tree::{DEFAULT, or};
 
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct Target {
+pub(super) struct TargetId {
     pub(super) service: String,
     pub(super) subset: String,
     pub(super) peer: String,
     /// It doesn't count in a peer.
-    pub(super) datacenter: String,
+    datacenter: String,
     namespace: String,
     partition: String,
 }
 
-impl Target {
+impl TargetId {
     pub(super) fn new(service: &str, datacenter: &str) -> Self {
         let service = service.into();
         let datacenter = datacenter.into();
@@ -24,16 +23,16 @@ impl Target {
         Self { service, subset: String::new(), peer: String::new(), datacenter, namespace, partition }
     }
 
-    /// Where a route, split, redirect or failover leads from here. A subset belongs to its service.
-    pub(super) fn moved(&self, to: &Value) -> Self {
-        let service = to.text_or("Service", &self.service);
+    /// Where a step leads from here. A subset belongs to its service.
+    pub(super) fn moved(&self, to: Step<'_>) -> Self {
+        let service = or(to.service, &self.service);
         Self {
             service: service.into(),
-            subset: to.text_or("ServiceSubset", if service == self.service { &self.subset } else { "" }).into(),
-            peer: to.text("Peer").into(),
-            datacenter: to.text_or("Datacenter", &self.datacenter).into(),
-            namespace: to.text_or("Namespace", &self.namespace).into(),
-            partition: to.text_or("Partition", &self.partition).into(),
+            subset: or(to.service_subset, if service == self.service { &self.subset } else { "" }).into(),
+            peer: to.peer.into(),
+            datacenter: or(to.datacenter, &self.datacenter).into(),
+            namespace: or(to.namespace, &self.namespace).into(),
+            partition: or(to.partition, &self.partition).into(),
         }
     }
 
@@ -50,21 +49,24 @@ impl Target {
         format!("{}{dot}{}.{}", self.subset, self.service, self.namespace)
     }
 
-    /// The fields of the answer that say which target this is.
-    pub(super) fn show(&self, trust_domain: &str) -> Value {
-        let mut shown = json!({
-            "ID": self.id(), "Service": self.service, "ServiceSubset": self.subset, "Namespace": self.namespace,
-            "Partition": self.partition, "Peer": self.peer,
-        });
-        if self.peer.is_empty() {
-            let name = match self.partition.as_str() {
-                DEFAULT => format!("{}.{}.internal.{trust_domain}", self.prefix(), self.datacenter),
-                _ => format!("{}.internal-v1.{trust_domain}", self.id()),
-            };
-            shown.set("Datacenter", self.datacenter.as_str().into());
-            shown.set("SNI", name.as_str().into());
-            shown.set("Name", name.into());
+    /// A target with only the fields that say which it is.
+    pub(super) fn to_target(&self, trust_domain: &str) -> Target {
+        let target = Target {
+            id: self.id(),
+            service: self.service.clone(),
+            service_subset: self.subset.clone(),
+            namespace: self.namespace.clone(),
+            partition: self.partition.clone(),
+            peer: self.peer.clone(),
+            ..Target::default()
+        };
+        if !self.peer.is_empty() {
+            return target;
         }
-        shown
+        let name = match self.partition.as_str() {
+            DEFAULT => format!("{}.{}.internal.{trust_domain}", self.prefix(), self.datacenter),
+            _ => format!("{}.internal-v1.{trust_domain}", self.id()),
+        };
+        Target { datacenter: self.datacenter.clone(), sni: name.clone(), name, ..target }
     }
 }

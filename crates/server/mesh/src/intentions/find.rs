@@ -6,10 +6,11 @@ use std::sync::Arc;
 use base64::Engine as _;
 use quorate_state::{ConfigEntry, State};
 use ring::digest::{SHA256, digest};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::kinds::Kind;
-use crate::tree::{self, DEFAULT, Tree, WILDCARD};
+use crate::model::{Intention, JwtRequirement, ServiceIntentions, Source};
+use crate::tree::{self, DEFAULT, WILDCARD, is_zero};
 
 /// How a client refers to an intention.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -25,32 +26,15 @@ pub enum IntentionId {
     },
 }
 
-/// The names of a source's fields, in an entry and in an intention on its own.
-pub(crate) const SOURCE_FIELDS: [(&str, &str); 5] = [
-    ("Name", "SourceName"),
-    ("Type", "SourceType"),
-    ("Action", "Action"),
-    ("Permissions", "Permissions"),
-    ("Description", "Description"),
-];
-/// The source fields that clients can't set on a standalone intention: their names in an entry and in an intention.
-pub(crate) const OTHER_FIELDS: [(&str, &str); 6] = [
-    ("LegacyID", "ID"),
-    ("LegacyCreateTime", "CreatedAt"),
-    ("LegacyUpdateTime", "UpdatedAt"),
-    ("Precedence", "Precedence"),
-    ("Peer", "SourcePeer"),
-    ("SamenessGroup", "SourceSamenessGroup"),
-];
-
 impl IntentionId {
     /// Whether a source in the destination's entry is this intention.
-    pub(super) fn is(&self, candidate: &Value) -> bool {
+    pub(super) fn is(&self, candidate: &Source) -> bool {
         match self {
-            Self::Legacy(id) => !id.is_empty() && candidate.text("LegacyID") == id,
+            Self::Legacy(id) => !id.is_empty() && candidate.legacy_id == *id,
             Self::Exact { source, .. } => {
-                let wanted = source.strip_prefix("peer:").and_then(|rest| rest.split_once('/')).unwrap_or(("", source));
-                (candidate.text("Peer"), candidate.text("Name")) == wanted && !candidate.has("SamenessGroup")
+                let (peer, name) =
+                    source.strip_prefix("peer:").and_then(|rest| rest.split_once('/')).unwrap_or(("", source));
+                candidate.caller() == [name, peer, ""]
             }
         }
     }
@@ -67,21 +51,21 @@ pub(super) fn entries_for<'a>(state: &'a State, destination: &str) -> Vec<&'a Ar
     names.iter().filter_map(|name| state.config_entry(Kind::Intentions.word(), name)).collect()
 }
 
-pub(crate) fn all(state: &State) -> Vec<Value> {
+pub(crate) fn all(state: &State) -> Vec<Intention> {
     select(entries(state).collect(), &|_| true)
 }
 
-pub(crate) fn to_destination(state: &State, name: &str) -> Vec<Value> {
+pub(crate) fn to_destination(state: &State, name: &str) -> Vec<Intention> {
     select(entries_for(state, name), &|_| true)
 }
 
-pub(crate) fn from_source(state: &State, name: &str) -> Vec<Value> {
+pub(crate) fn from_source(state: &State, name: &str) -> Vec<Intention> {
     let quoted = Value::from(name).to_string();
     let candidates = entries(state).filter(|entry| entry.body.contains(&quoted) || entry.body.contains(WILDCARD));
-    select(candidates.collect(), &|source| !source.has("Peer") && [name, WILDCARD].contains(&source.text("Name")))
+    select(candidates.collect(), &|source| source.peer.is_empty() && [name, WILDCARD].contains(&source.name.as_str()))
 }
 
-pub(crate) fn find(state: &State, id: &IntentionId) -> Option<Value> {
+pub(crate) fn find(state: &State, id: &IntentionId) -> Option<Intention> {
     let candidates = match id {
         IntentionId::Legacy(id) => entries(state).filter(|entry| entry.body.contains(id)).collect(),
         IntentionId::Exact { destination, .. } => {
@@ -91,34 +75,41 @@ pub(crate) fn find(state: &State, id: &IntentionId) -> Option<Value> {
     select(candidates, &|source| id.is(source)).pop()
 }
 
-fn select(entries: Vec<&Arc<ConfigEntry>>, is_wanted: &dyn Fn(&Value) -> bool) -> Vec<Value> {
+fn select(entries: Vec<&Arc<ConfigEntry>>, is_wanted: &dyn Fn(&Source) -> bool) -> Vec<Intention> {
     let mut found = Vec::new();
-    for entry in entries {
-        let tree = tree::stored(&entry.body);
-        found.extend(tree.items("Sources").iter().filter(|it| is_wanted(it)).map(|it| show(entry, &tree, it)));
+    for stored in entries {
+        let mut entry = ServiceIntentions::from_api(&tree::stored(&stored.body));
+        let sources = std::mem::take(&mut entry.sources).into_iter();
+        found.extend(sources.filter(is_wanted).map(|source| show(stored, &entry, source)));
     }
-    found.sort_by_cached_key(|it| {
-        let names = ["SourceSamenessGroup", "SourcePeer", "SourceName", "DestinationName"];
-        (Reverse(it.int("Precedence")), names.map(|name| it.text(name).to_owned()))
-    });
+    found.sort_by(|one, other| order(one).cmp(&order(other)));
     found
 }
 
-fn show(entry: &ConfigEntry, tree: &Value, source: &Value) -> Value {
-    let mut shown = json!({"SourceNS": DEFAULT, "DestinationNS": DEFAULT, "DestinationName": entry.name});
-    for (inside, alone) in SOURCE_FIELDS.iter().chain(&OTHER_FIELDS) {
-        shown.fill(alone, source[*inside].clone());
-    }
-    shown.fill("JWT", tree["JWT"].clone());
-    if source.has("LegacyID") {
-        shown.fill("Meta", source["LegacyMeta"].clone());
-        // Clients only compare it, so it need not be Consul's function.
-        let hash = digest(&SHA256, shown.to_string().as_bytes());
-        shown.set("Hash", base64::engine::general_purpose::STANDARD.encode(hash).into());
+fn order(it: &Intention) -> (Reverse<u64>, [&str; 4]) {
+    (Reverse(it.precedence), [&it.source_sameness_group, &it.source_peer, &it.source_name, &it.destination_name])
+}
+
+fn show(stored: &ConfigEntry, entry: &ServiceIntentions, source: Source) -> Intention {
+    let has_id = !source.legacy_id.is_empty();
+    let mut shown = Intention {
+        source_namespace: DEFAULT.into(),
+        destination_namespace: DEFAULT.into(),
+        destination_name: stored.name.clone(),
+        jwt: entry.jwt.clone().filter(|jwt| *jwt != JwtRequirement::default()),
+        ..source.into()
+    };
+    if has_id {
+        shown.hash = hash(&shown);
     } else {
-        shown.fill("Meta", tree["Meta"].clone());
+        shown.meta = entry.meta.clone();
     }
-    shown.set("CreateIndex", entry.stamp.created.into());
-    shown.set("ModifyIndex", entry.stamp.modified.into());
-    shown
+    Intention { create_index: stored.stamp.created, modify_index: stored.stamp.modified, ..shown }
+}
+
+/// Clients only compare it, so it need not be Consul's function.
+fn hash(intention: &Intention) -> String {
+    let mut fields = intention.to_api();
+    fields.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, value| !is_zero(value)));
+    base64::engine::general_purpose::STANDARD.encode(digest(&SHA256, fields.to_string().as_bytes()))
 }

@@ -7,12 +7,9 @@ use quorate_base::percent;
 use quorate_filter::{Budget, Pattern};
 use serde_json::Value;
 
-use crate::context::ensure;
+use crate::flaw::Flaw;
+use crate::model::{Comparison, Permission, PermissionHeader, PermissionMatch, Test};
 use crate::tree::Tree;
-
-/// How often permissions may alternate between `allow` and `deny`. Each change nests the condition, and Envoy reads only
-/// 100 levels of a message.
-const RUNS_MAX: usize = 24;
 
 /// Any valid UTF-8. Envoy's regular expressions match nothing else.
 const READABLE: &str = "(?s).*";
@@ -39,32 +36,6 @@ pub enum Condition {
     Header(String, Test),
 }
 
-/// A test of a text.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Test {
-    /// How the text is compared.
-    pub comparison: Comparison,
-    /// What it is compared with.
-    pub operand: String,
-    /// Whether the case of ASCII letters makes no difference. Regular expressions ignore this.
-    pub ignores_case: bool,
-}
-
-/// How a text is compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Comparison {
-    /// It is equal.
-    Exact,
-    /// It starts with the operand.
-    Prefix,
-    /// It ends with the operand.
-    Suffix,
-    /// It contains the operand.
-    Contains,
-    /// All of it matches a regular expression.
-    Regex,
-}
-
 /// An HTTP request, as far as permissions look at it.
 #[derive(Clone, Debug, Default)]
 pub struct HttpRequest {
@@ -80,16 +51,12 @@ enum Reading {
 }
 
 /// When permissions allow a request. The first that matches decides. The error says why they can't be enforced.
-pub(crate) fn condition(permissions: &[Value], allows_by_default: bool) -> Result<Condition, String> {
-    // Nobody verifies JWTs, so a permission that asks for one denies.
-    let allows = |permission: &Value| permission.text("Action") == "allow" && !permission["JWT"].has("Providers");
-    let runs = Vec::from_iter(permissions.chunk_by(|one, next| allows(one) == allows(next)));
-    ensure!(runs.len() <= RUNS_MAX, "they change between allow and deny more than {RUNS_MAX} times");
+pub(crate) fn condition(permissions: &[Permission], allows_by_default: bool) -> Result<Condition, String> {
     let mut rest = if allows_by_default { Condition::All(Vec::new()) } else { Condition::Any(Vec::new()) };
-    for run in runs.into_iter().rev() {
-        let reading = if allows(&run[0]) { Reading::Narrow } else { Reading::Wide };
-        let each = run.iter().map(|permission| matches(&permission["HTTP"], reading));
-        let any = Condition::Any(each.collect::<Result<_, _>>()?);
+    for run in Permission::runs(permissions)?.into_iter().rev() {
+        let reading = if run[0].allows() { Reading::Narrow } else { Reading::Wide };
+        let each = run.iter().map(|permission| matches(&permission.http.clone().unwrap_or_default(), reading));
+        let any = Condition::Any(each.collect::<Result<_, _>>().map_err(|flaw| flaw.to_string())?);
         rest = match reading {
             Reading::Narrow => Condition::Any(vec![any, rest]),
             Reading::Wide => Condition::All(vec![not(any), rest]),
@@ -98,14 +65,16 @@ pub(crate) fn condition(permissions: &[Value], allows_by_default: bool) -> Resul
     Ok(rest)
 }
 
-fn matches(http: &Value, reading: Reading) -> Result<Condition, String> {
-    let mut all = Vec::from_iter(Test::of(http, "Path")?.map(|test| path(test, reading)));
-    for wanted in http.items("Header") {
-        all.push(header(wanted, reading)?);
-    }
-    if http.has("Methods") {
-        let is = |method| Condition::Header(":method".into(), Test::new(Comparison::Exact, method));
-        all.push(Condition::Any(http.texts("Methods").into_iter().map(is).collect()));
+fn matches(http: &PermissionMatch, reading: Reading) -> Result<Condition, Flaw> {
+    http.path()
+        .into_iter()
+        .chain(http.headers.iter().filter_map(PermissionHeader::test))
+        .try_for_each(|it| it.check())?;
+    let mut all = Vec::from_iter(http.path().map(|test| path(test, reading)));
+    all.extend(http.headers.iter().map(|wanted| header(wanted, reading)));
+    if !http.methods.is_empty() {
+        let is = |method: &String| Condition::Header(":method".into(), Test::new(Comparison::Exact, method));
+        all.push(Condition::Any(http.methods.iter().map(is).collect()));
     }
     Ok(Condition::All(all))
 }
@@ -123,16 +92,16 @@ fn path(test: Test, reading: Reading) -> Condition {
     Condition::Any(vec![respelled, is_ambiguous])
 }
 
-fn header(wanted: &Value, reading: Reading) -> Result<Condition, String> {
-    let name = wanted.text("Name").to_ascii_lowercase();
+fn header(wanted: &PermissionHeader, reading: Reading) -> Condition {
+    let name = wanted.name.to_ascii_lowercase();
     let has = Condition::Has(name.clone());
-    let Some(test) = Test::of(wanted, "")? else { return Ok(if wanted.has("Invert") { not(has) } else { has }) };
-    Ok(match (reading, wanted.has("Invert")) {
+    let Some(test) = wanted.test() else { return if wanted.invert { not(has) } else { has } };
+    match (reading, wanted.invert) {
         (Reading::Narrow, false) => Condition::Header(name, test),
         (Reading::Narrow, true) => Condition::All(vec![has, not(any_value(&name, &test))]),
         (Reading::Wide, false) => any_value(&name, &test),
         (Reading::Wide, true) => not(Condition::Header(name, test)),
-    })
+    }
 }
 
 /// Holds if any value of a repeated header may pass the test.
@@ -181,11 +150,6 @@ fn any_item(regex: &str) -> String {
 }
 
 impl Test {
-    /// A test in which case matters.
-    pub fn new(comparison: Comparison, operand: &str) -> Self {
-        Self { comparison, operand: operand.into(), ignores_case: false }
-    }
-
     /// The test in a route or a permission, whose fields have a prefix such as `Path`. Fails for a broken expression.
     pub fn of(fields: &Value, prefix: &str) -> Result<Option<Self>, String> {
         let comparisons = [
@@ -197,9 +161,7 @@ impl Test {
         ];
         let mut given = comparisons.iter().map(|(name, it)| Self::new(*it, fields.text(&format!("{prefix}{name}"))));
         let Some(test) = given.find(|test| !test.operand.is_empty()) else { return Ok(None) };
-        if test.comparison == Comparison::Regex {
-            Pattern::parse(&test.operand).and_then(|_| Pattern::check_for_go(&test.operand))?;
-        }
+        test.check().map_err(|flaw| flaw.to_string())?;
         Ok(Some(Self { ignores_case: fields.has("IgnoreCase"), ..test }))
     }
 
@@ -278,12 +240,16 @@ fn normalized(path: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 
+    fn permission(action: &str, http: &Value) -> Permission {
+        Permission::from_api(&json!({"Action": action, "HTTP": http}))
+    }
+
     fn allows(action: &str, http: &Value, path: &str, values: &[&str]) -> bool {
-        let condition = condition(&[json!({"Action": action, "HTTP": http})], action == "deny").unwrap();
+        let condition = condition(&[permission(action, http)], action == "deny").unwrap();
         let request = HttpRequest::new("GET", path, values.iter().map(|it| ("Role".to_owned(), (*it).to_owned())));
         condition.holds(&request, &mut Budget::default()).unwrap()
     }
@@ -338,8 +304,8 @@ mod tests {
 
     #[test]
     fn what_envoy_would_reject_is_refused() {
-        assert!(condition(&[json!({"Action": "deny", "HTTP": {"PathRegex": "("}})], true).is_err());
-        let alternating = ["allow", "deny"].repeat(RUNS_MAX).into_iter().map(|it| json!({"Action": it}));
+        assert!(condition(&[permission("deny", &json!({"PathRegex": "("}))], true).is_err());
+        let alternating = ["allow", "deny"].repeat(13).into_iter().map(|it| permission(it, &Value::Null));
         assert!(condition(&Vec::from_iter(alternating), true).is_err());
     }
 }

@@ -7,9 +7,8 @@ mod identity;
 mod rules;
 
 pub(crate) use edit::Editor;
-pub use edit::Intention;
 pub use find::IntentionId;
-pub(crate) use find::{OTHER_FIELDS, SOURCE_FIELDS, all, find, from_source, to_destination};
+pub(crate) use find::{all, find, from_source, to_destination};
 pub use identity::Identity;
 pub(crate) use rules::rules;
 pub use rules::{Decision, Rules, Verdict};

@@ -3,6 +3,8 @@
 use crate::shape::Shape::{Flag, Float, List, Record, Text};
 use crate::shape::{Field, KIND, META, NAME, TEXTS, always, block, flag, if_given, if_set, text};
 
+const NO_LIMITS: &str = "set limits.request_limits on the servers instead";
+
 pub(crate) const MESH: &[Field] = &[
     KIND,
     always("TransparentProxy", Record(TRANSPARENT_PROXY)),
@@ -47,7 +49,7 @@ const MEMBER: &[Field] = &[text("Partition"), text("Peer")];
 pub(crate) const REQUEST_LIMIT: &[Field] = &[
     KIND,
     NAME,
-    always("Mode", Text),
+    always("Mode", Text).unserved_if("enforcing", NO_LIMITS),
     always("ReadRate", Float),
     always("WriteRate", Float),
     block("ACL", RATES),
@@ -81,8 +83,8 @@ const RATES: &[Field] = &[always("ReadRate", Float), always("WriteRate", Float)]
 pub(crate) const RATE_LIMIT: &[Field] = &[KIND, NAME, block("Config", GLOBAL_RATES), META];
 
 const GLOBAL_RATES: &[Field] = &[
-    if_given("ReadRate", Float),
-    if_given("WriteRate", Float),
+    if_given("ReadRate", Float).unserved(NO_LIMITS),
+    if_given("WriteRate", Float).unserved(NO_LIMITS),
     always("Priority", Flag),
     always("ExcludeEndpoints", TEXTS),
 ];

@@ -1,8 +1,6 @@
 //! The fields of gateways, their routes and their certificates. No API gateway runs, so none has a status.
 
-use super::access::JWT;
-use super::defaults::{LIMITS, PASSIVE_CHECK};
-use super::routing::HEADER_EDITS;
+use crate::model::{HeaderEdits, JwtRequirement, Limits, PassiveHealthCheck};
 use crate::shape::Shape::{Count, Flag, Int, List, Lower, Nanoseconds, Record, Text, Upper};
 use crate::shape::{Field, KIND, META, NAME, TEXTS, always, block, flag, if_given, if_set, read_only, text};
 
@@ -19,11 +17,11 @@ const INGRESS_DEFAULTS: &[Field] = &[
     always("MaxConnections", Count),
     always("MaxPendingRequests", Count),
     always("MaxConcurrentRequests", Count),
-    block("PassiveHealthCheck", PASSIVE_CHECK),
+    block("PassiveHealthCheck", PassiveHealthCheck::FIELDS),
 ];
 
 const INGRESS_LISTENER: &[Field] = &[
-    always("Port", Int),
+    always("Port", Int).between(1, 65_535),
     always("Protocol", Lower),
     block("TLS", GATEWAY_TLS),
     always("Services", List(&Record(INGRESS_SERVICE))),
@@ -33,12 +31,12 @@ const INGRESS_SERVICE: &[Field] = &[
     NAME,
     always("Hosts", TEXTS),
     block("TLS", SERVICE_TLS),
-    block("RequestHeaders", HEADER_EDITS),
-    block("ResponseHeaders", HEADER_EDITS),
+    block("RequestHeaders", HeaderEdits::FIELDS),
+    block("ResponseHeaders", HeaderEdits::FIELDS),
     if_set("MaxConnections", Count),
     if_set("MaxPendingRequests", Count),
     if_set("MaxConcurrentRequests", Count),
-    block("PassiveHealthCheck", PASSIVE_CHECK),
+    block("PassiveHealthCheck", PassiveHealthCheck::FIELDS),
     META,
 ];
 
@@ -64,7 +62,7 @@ pub(crate) const API_GATEWAY: &[Field] = &[
     NAME,
     always("TLS", Record(GATEWAY_TLS)),
     always("Listeners", List(&Record(API_LISTENER))),
-    block("Defaults", LIMITS),
+    block("Defaults", Limits::FIELDS),
     block("ExtAuthz", SWITCH),
     read_only("Status"),
     META,
@@ -91,7 +89,7 @@ const LISTENER_TLS: &[Field] = &[
     if_set("CipherSuites", TEXTS),
 ];
 
-const POLICY: &[Field] = &[block("JWT", JWT)];
+const POLICY: &[Field] = &[block("JWT", JwtRequirement::FIELDS)];
 
 const REFERENCE: &[Field] = &[KIND, NAME, always("SectionName", Text)];
 
@@ -106,7 +104,7 @@ pub(crate) const TCP_ROUTE: &[Field] = &[
     META,
 ];
 
-const TCP_SERVICE: &[Field] = &[NAME, block("TLS", SERVICE_TLS), block("Limits", LIMITS)];
+const TCP_SERVICE: &[Field] = &[NAME, block("TLS", SERVICE_TLS), block("Limits", Limits::FIELDS)];
 
 pub(crate) const HTTP_ROUTE: &[Field] = &[
     KIND,
@@ -131,7 +129,7 @@ const HTTP_SERVICE: &[Field] = &[
     always("Filters", Record(FILTERS)),
     always("ResponseFilters", Record(RESPONSE_FILTERS)),
     block("TLS", SERVICE_TLS),
-    block("Limits", LIMITS),
+    block("Limits", Limits::FIELDS),
 ];
 
 const MATCH: &[Field] = &[
@@ -148,16 +146,16 @@ const PATH_MATCH: &[Field] = &[always("Match", Text), always("Value", Text)];
 const QUERY_MATCH: &[Field] = &[always("Match", Text), NAME, always("Value", Text)];
 
 const FILTERS: &[Field] = &[
-    always("Headers", List(&Record(HEADER_EDITS))),
+    always("Headers", List(&Record(HeaderEdits::FIELDS))),
     block("URLRewrite", REWRITE),
     block("RetryFilter", RETRIES),
     block("TimeoutFilter", TIMEOUTS),
-    block("JWT", JWT),
+    block("JWT", JwtRequirement::FIELDS),
     if_set("ExtProc", List(&Record(PROCESSOR))),
     block("ExtAuthz", SWITCH),
 ];
 
-const RESPONSE_FILTERS: &[Field] = &[always("Headers", List(&Record(HEADER_EDITS)))];
+const RESPONSE_FILTERS: &[Field] = &[always("Headers", List(&Record(HeaderEdits::FIELDS)))];
 
 const REWRITE: &[Field] = &[always("Path", Text)];
 

@@ -1,11 +1,12 @@
 //! The kinds of entries. Their tables have the fields of version 1.34 of the official client.
 
-pub(crate) mod access;
 mod cluster;
-pub(crate) mod defaults;
 mod gateways;
-pub(crate) mod routing;
+mod jwt;
 
+use quorate_base::spelling::did_you_mean;
+
+use crate::model::{ProxyDefaults, Resolver, Router, ServiceDefaults, ServiceIntentions, Splitter, View};
 use crate::shape::Field;
 
 /// The name of an entry that applies to everything.
@@ -56,13 +57,13 @@ pub enum Kind {
 
 /// In the order of the variants.
 static KINDS: [(Kind, &str, &[Field]); 19] = [
-    (Kind::ServiceDefaults, "service-defaults", defaults::SERVICE_DEFAULTS),
-    (Kind::ProxyDefaults, "proxy-defaults", defaults::PROXY_DEFAULTS),
-    (Kind::Router, "service-router", routing::ROUTER),
-    (Kind::Splitter, "service-splitter", routing::SPLITTER),
-    (Kind::Resolver, "service-resolver", routing::RESOLVER),
-    (Kind::Intentions, "service-intentions", access::INTENTIONS),
-    (Kind::JwtProvider, "jwt-provider", access::JWT_PROVIDER),
+    (Kind::ServiceDefaults, "service-defaults", ServiceDefaults::FIELDS),
+    (Kind::ProxyDefaults, "proxy-defaults", ProxyDefaults::FIELDS),
+    (Kind::Router, "service-router", Router::FIELDS),
+    (Kind::Splitter, "service-splitter", Splitter::FIELDS),
+    (Kind::Resolver, "service-resolver", Resolver::FIELDS),
+    (Kind::Intentions, "service-intentions", ServiceIntentions::FIELDS),
+    (Kind::JwtProvider, "jwt-provider", jwt::JWT_PROVIDER),
     (Kind::IngressGateway, "ingress-gateway", gateways::INGRESS_GATEWAY),
     (Kind::TerminatingGateway, "terminating-gateway", gateways::TERMINATING_GATEWAY),
     (Kind::ApiGateway, "api-gateway", gateways::API_GATEWAY),
@@ -88,7 +89,9 @@ impl Kind {
 
     /// The kind with this name in the API.
     pub fn parse(word: &str) -> Result<Self, String> {
-        KINDS.iter().find(|it| it.1 == word).map(|it| it.0).ok_or_else(|| format!("invalid config entry kind: {word}"))
+        let unknown =
+            || format!("invalid config entry kind: {word}{}", did_you_mean(word, Self::all().map(Self::word)));
+        Self::all().find(|kind| kind.word() == word).ok_or_else(unknown)
     }
 
     /// Its name in the API.
@@ -100,3 +103,19 @@ impl Kind {
         KINDS[self as usize].2
     }
 }
+
+/// The type of a whole entry.
+pub(crate) trait OfKind: View + 'static {
+    const KIND: Kind;
+}
+
+macro_rules! of_kind {
+    ($($record:ident: $kind:ident),*) => {$(
+        impl OfKind for $record {
+            const KIND: Kind = Kind::$kind;
+        }
+    )*};
+}
+
+of_kind!(ServiceDefaults: ServiceDefaults, ProxyDefaults: ProxyDefaults, ServiceIntentions: Intentions);
+of_kind!(Router: Router, Splitter: Splitter, Resolver: Resolver);

@@ -7,6 +7,7 @@
 //! **Invariant:** Consul and its Go client can decode the JSON of every part.
 
 mod schemas;
+mod settings;
 mod shapes;
 #[cfg(test)]
 mod tests;
@@ -19,6 +20,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 pub use self::schemas::{check_registration, repaired};
+pub use self::settings::check_settings;
 
 /// How deeply a part may be nested. Readers stop at 128 levels, and answers put a few around it.
 const DEPTH_MAX: usize = 120;

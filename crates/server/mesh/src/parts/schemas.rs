@@ -4,9 +4,10 @@ use quorate_api::{self as api, Kept, go_json};
 use quorate_state::{AiRole, CheckMethod, Connect, Locality, NamedPort, Part, Proxy};
 use serde_json::Value;
 
+use super::settings::check_settings;
 use super::shapes::{AI_ROLE, PEER_META, check, set_fields};
 use super::{Schema, of};
-use crate::kinds::defaults::{ACCESS_LOGS, EXTENSION};
+use crate::model::{AccessLogs, Extension};
 use crate::shape::Shape::Record;
 
 impl Schema for Proxy {
@@ -14,11 +15,11 @@ impl Schema for Proxy {
     type Wire = api::ConnectProxy;
 
     fn normalize(proxy: &mut Self::Wire) -> Result<bool, String> {
-        proxy.envoy_extensions.iter().try_for_each(|it| check(it, Record(EXTENSION), "EnvoyExtensions"))?;
+        proxy.envoy_extensions.iter().try_for_each(|it| check(it, Record(Extension::FIELDS), "EnvoyExtensions"))?;
         let Some(given) = proxy.access_logs.take() else { return Ok(false) };
-        check(&given, Record(ACCESS_LOGS), "AccessLogs")?;
+        check(&given, Record(AccessLogs::FIELDS), "AccessLogs")?;
         // In Consul's structs, and so in archives, a setting that is off can't be told from one that is absent.
-        proxy.access_logs = set_fields(&given, ACCESS_LOGS);
+        proxy.access_logs = set_fields(&given, AccessLogs::FIELDS);
         Ok(proxy.access_logs != Some(given))
     }
 
@@ -101,12 +102,16 @@ fn sidecar(given: &Value) -> Result<api::ServiceDefinition, go_json::Error> {
     go_json::from_slice(given.to_string().as_bytes())
 }
 
-/// Refuses a registration with an agent if a part of it, or of its sidecar, has a problem. What else is wrong with a
-/// sidecar is for the agent to say.
+/// Refuses a registration with an agent if a part of it, or of its sidecar, has a problem or a setting that can't work.
+/// What else is wrong with a sidecar is for the agent to say.
 pub fn check_registration(service: &api::ServiceDefinition) -> Result<(), String> {
-    check_own_parts(service)?;
+    let check = |service: &api::ServiceDefinition| {
+        check_own_parts(service)?;
+        check_settings(&of(service.proxy.clone())).map_err(|error| error.to_string())
+    };
+    check(service)?;
     match service.connect.part().ok().and_then(|connect| sidecar(&connect.sidecar_service?).ok()) {
-        Some(sidecar) => check_own_parts(&sidecar).map_err(|problem| format!("Connect.SidecarService.{problem}")),
+        Some(sidecar) => check(&sidecar).map_err(|problem| format!("Connect.SidecarService.{problem}")),
         None => Ok(()),
     }
 }

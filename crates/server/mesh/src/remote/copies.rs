@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use super::releases::{Release, unknown_in_entry, unknown_in_intention};
 use super::served::{INTENTIONS, one_or_many};
 use crate::archived::{pack_tree, packed};
-use crate::entry::{Entry, normalize_sources};
-use crate::intentions::Intention;
+use crate::entry::Entry;
 use crate::kinds::Kind;
+use crate::model::{Intention, ServiceIntentions, Typed};
 use crate::tree::{Tree, WILDCARD};
 
 /// The last release with a table of intentions.
@@ -32,7 +32,9 @@ pub fn pack_copies(
         tree.set("ModifyIndex", tree["ModifyIndex"].as_u64().unwrap_or_default().max(modified_min).into());
         if kind == Kind::Intentions {
             tree.set("Sources", enforceable_sources(&tree, release).into());
-            normalize_sources(&mut tree);
+            let mut entry = ServiceIntentions::from_api(&tree);
+            entry.normalize();
+            tree.set("Sources", entry.sources.write());
         }
         Ok((kind.word(), pack_tree(Some(kind), tree)))
     };
@@ -63,7 +65,7 @@ pub fn pack_old_intentions(json: &str) -> Vec<u8> {
         } else if intention.has("SourcePeer") {
             continue;
         }
-        if unknown_in_intention(&Intention(intention.clone()), WITH_OLD_INTENTIONS).is_some() {
+        if unknown_in_intention(&Intention::from_api(&intention), WITH_OLD_INTENTIONS).is_some() {
             intention = denied(intention);
         }
         let ends = ["SourceName", "DestinationName"].map(|name| intention.text(name).to_lowercase());

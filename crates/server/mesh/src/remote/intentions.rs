@@ -4,14 +4,11 @@ use std::collections::BTreeMap;
 
 use quorate_base::msgpack::Value as Packed;
 use quorate_state::ConfigEntry;
-use serde_json::{Value, json};
 
 use crate::archived::{field, packed, unpack};
-use crate::encode::encode;
-use crate::intentions::{Intention, OTHER_FIELDS, SOURCE_FIELDS};
 use crate::kinds::Kind;
-use crate::kinds::access::INTENTION;
-use crate::query::{INTENTION_LIST, filtered_intentions};
+use crate::model::{Intention, ServiceIntentions, Source, Typed, show};
+use crate::query::filtered_intentions;
 use crate::shape::{Field, Shape, if_set};
 use crate::tree::{DEFAULT, Tree, WILDCARD};
 
@@ -21,7 +18,7 @@ pub(super) const BINARY_FIELDS: [Field; 3] =
 
 /// An intention for a write. An `id` replaces its own.
 pub fn pack_intention(intention: &Intention, id: Option<&str>) -> Vec<u8> {
-    let mut tree = intention.0.clone();
+    let mut tree = intention.to_api();
     for Field { name, .. } in BINARY_FIELDS {
         tree.unset(name);
     }
@@ -30,20 +27,20 @@ pub fn pack_intention(intention: &Intention, id: Option<&str>) -> Vec<u8> {
     }
     tree.fill("SourceNS", DEFAULT.into());
     tree.fill("DestinationNS", DEFAULT.into());
-    packed(&tree, Shape::Record(INTENTION))
+    packed(&tree, Intention::SHAPE)
 }
 
-fn read(packed: &Packed<'_>) -> Value {
-    let mut tree = unpack(packed, Shape::Record(INTENTION));
+fn read(packed: &Packed<'_>) -> Intention {
+    let mut tree = unpack(packed, Intention::SHAPE);
     for Field { name, shape, .. } in BINARY_FIELDS {
         tree.set(name, unpack(field(packed, name), shape));
     }
-    tree
+    Intention::from_api(&tree)
 }
 
 /// One intention as the API shows it.
 pub fn intention(packed: &Packed<'_>) -> String {
-    encode(&read(packed), Shape::Record(INTENTION))
+    show(&read(packed))
 }
 
 /// The intentions that pass a filter, as the API shows them.
@@ -53,41 +50,31 @@ pub fn intention_list(packed: &[Packed<'_>], filter: &str) -> Result<String, Str
 
 /// A list of intentions for each name, as the API shows them.
 pub fn matches(names: &[String], lists: &[Packed<'_>]) -> String {
-    let mut answer = json!({});
-    for (name, list) in names.iter().zip(lists) {
-        answer.set(name, if list.items().is_empty() { Value::Null } else { list.items().iter().map(read).collect() });
-    }
-    encode(&answer, Shape::Map(&INTENTION_LIST))
+    let found = |list: &Packed<'_>| Some(Vec::from_iter(list.items().iter().map(read))).filter(|it| !it.is_empty());
+    show(&BTreeMap::from_iter(names.iter().cloned().zip(lists.iter().map(found))))
 }
 
 /// The config entries that would decide about connections as these intentions do.
 pub fn entries_of(packed: &[Packed<'_>]) -> Vec<ConfigEntry> {
     // Consul Enterprise also lists sources with the same names in other namespaces.
-    let applies_here = |it: &Value| {
-        ["SourceNS", "SourcePartition"].iter().all(|name| ["", DEFAULT, WILDCARD].contains(&it.text(name)))
+    let applies_here = |it: &Intention| {
+        [&it.source_namespace, &it.source_partition].iter().all(|name| ["", DEFAULT, WILDCARD].contains(&name.as_str()))
     };
-    let mut destinations = BTreeMap::<String, Vec<Value>>::new();
+    let mut destinations = BTreeMap::new();
     for intention in packed.iter().map(read).filter(applies_here) {
-        destinations.entry(intention.text("DestinationName").to_lowercase()).or_default().push(intention);
+        let entry =
+            destinations.entry(intention.destination_name.to_lowercase()).or_insert_with(|| ServiceIntentions {
+                name: intention.destination_name.clone(),
+                jwt: intention.jwt.clone(),
+                ..ServiceIntentions::default()
+            });
+        entry.sources.push(Source::from(intention));
     }
-    destinations.values().map(|intentions| entry_of(intentions)).collect()
-}
-
-/// `intentions` has at least one.
-fn entry_of(intentions: &[Value]) -> ConfigEntry {
-    let source = |intention: &Value| {
-        let mut source = json!({});
-        for (inside, alone) in SOURCE_FIELDS.iter().chain(&OTHER_FIELDS) {
-            source.fill(inside, intention[*alone].clone());
-        }
-        source
-    };
-    let first = &intentions[0];
-    let sources = intentions.iter().map(source).collect::<Value>();
-    ConfigEntry {
+    let stored = |entry: ServiceIntentions| ConfigEntry {
         kind: Kind::Intentions.word().into(),
-        name: first.text("DestinationName").into(),
-        body: json!({"Sources": sources, "JWT": first["JWT"]}).to_string(),
+        body: show(&entry),
+        name: entry.name,
         ..ConfigEntry::default()
-    }
+    };
+    destinations.into_values().map(stored).collect()
 }

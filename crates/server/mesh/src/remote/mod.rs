@@ -18,12 +18,11 @@ pub use self::served::{
     sent_intention,
 };
 use crate::archived::{pack_entry, unpack};
-use crate::chain::ANSWER;
 use crate::context::Context;
 use crate::encode::encode;
 use crate::entry::Entry;
+use crate::model::{ChainAnswer, Typed};
 use crate::query::ConfigQuery;
-use crate::shape::Shape;
 
 /// An entry for a write. A check-and-set compares `modified`.
 pub fn pack(entry: &Entry, modified: Index) -> Vec<u8> {
@@ -35,7 +34,7 @@ pub fn pack(entry: &Entry, modified: Index) -> Vec<u8> {
 
 /// The answer to [`ConfigQuery::Chain`].
 pub fn chain(packed: &Packed<'_>) -> String {
-    encode(&unpack(packed, Shape::Record(ANSWER)), Shape::Record(ANSWER))
+    encode(&unpack(packed, ChainAnswer::SHAPE), ChainAnswer::SHAPE)
 }
 
 /// The answer to a query that depends on no other entries than these.

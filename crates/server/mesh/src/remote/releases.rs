@@ -4,8 +4,7 @@
 use serde_json::Value;
 
 use crate::entry::Entry;
-use crate::intentions::Intention;
-use crate::kinds::access::INTENTION;
+use crate::model::{Intention, Typed};
 use crate::shape::{Shape, Shown};
 use crate::tree::{Tree, is_blank, is_zero};
 
@@ -54,7 +53,7 @@ pub fn unknown_in_entry(entry: &Entry, release: Release) -> Option<String> {
 
 /// The path of a field that is set in an intention, and that this release would drop.
 pub fn unknown_in_intention(intention: &Intention, release: Release) -> Option<String> {
-    unknown(&intention.0, Shape::Record(INTENTION), "intention", release)
+    unknown(&intention.to_api(), Intention::SHAPE, "intention", release)
 }
 
 fn unknown(value: &Value, shape: Shape, path: &str, release: Release) -> Option<String> {

@@ -6,11 +6,9 @@ use serde_json::{Value, json};
 use super::intentions::BINARY_FIELDS;
 use super::releases::{Release, unknown_in_intention};
 use crate::archived::{pack_tree, packed, unpack};
-use crate::chain::ANSWER;
 use crate::entry::Entry;
-use crate::intentions::Intention;
 use crate::kinds::Kind;
-use crate::kinds::access::INTENTION;
+use crate::model::{Chain, Intention, Typed};
 use crate::shape::{Field, Shape};
 use crate::tree::{self, Tree, WILDCARD, is_blank};
 
@@ -34,7 +32,7 @@ pub fn sent_entry(kind: &str, packed: &Packed<'_>) -> Result<(Entry, u64), Strin
 
 /// The intention of a write.
 pub fn sent_intention(packed: &Packed<'_>) -> Result<Intention, String> {
-    let mut tree = sent(packed, Shape::Record(INTENTION));
+    let mut tree = sent(packed, Intention::SHAPE);
     for Field { name, .. } in BINARY_FIELDS {
         tree.unset(name);
     }
@@ -101,7 +99,7 @@ fn enforceable(intentions: &[Value], destination: &str) -> Vec<Value> {
         } else if intention.has("SourcePeer") || !may_allow && intention.text("Action") == "allow" {
             continue;
         }
-        let is_understood = unknown_in_intention(&Intention(intention.clone()), NEWEST_AGENT).is_none();
+        let is_understood = unknown_in_intention(&Intention::from_api(intention), NEWEST_AGENT).is_none();
         kept.push(if may_allow && is_understood {
             intention.clone()
         } else {
@@ -123,7 +121,7 @@ fn denial(intention: &Value, source: &str) -> Value {
 
 /// The chain in the answer to [`ConfigQuery::Chain`](crate::ConfigQuery::Chain).
 pub fn pack_chain(json: &str) -> Vec<u8> {
-    packed(&tree::stored(json)["Chain"], ANSWER[0].shape)
+    packed(&tree::stored(json)["Chain"], Chain::SHAPE)
 }
 
 /// Gives each intention in these lists a `Meta`. An agent of 1.8 would show a missing one as `null`.

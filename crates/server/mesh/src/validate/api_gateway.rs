@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_tls::{OwnCertificate, pem};
 use serde_json::Value;
 
-use super::defaults::limits;
 use super::parts::{METHODS, each, has_inner_wildcard, is_host_name, is_label, one_of, tls};
 use crate::context::{Checked, ensure};
 use crate::entry::is_http;
@@ -18,7 +17,6 @@ const KEY_BYTES_MAX: usize = 16 << 10;
 pub(super) fn gateway(tree: &Value) -> Checked {
     ensure!(tree.has("Listeners"), "api gateway must have at least one listener");
     tls(&tree["TLS"])?;
-    limits(&tree["Defaults"])?;
     let mut names = BTreeSet::new();
     let mut ports = BTreeMap::new();
     for it in tree.items("Listeners") {

@@ -2,71 +2,51 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
-
-use super::parts::{self, PATHS, each, is_host_name, one_of};
+use super::parts::{is_global, is_host_name};
 use crate::context::{Checked, ensure, none_of};
-use crate::tree::{self, Tree, WILDCARD};
+use crate::model::{AccessLogs, ExternalDestination, LogType, ProxyDefaults, ServiceDefaults, Upstreams};
+use crate::tree::{self, WILDCARD, or};
 
-/// Their arguments are not checked.
-const EXTENSIONS: [&str; 7] =
-    ["aws/lambda", "ext-authz", "ext-proc", "lua", "otel-access-logging", "property-override", "wasm"];
-
-pub(super) fn service(tree: &Value) -> Checked {
-    ensure!(tree.text("Name") != WILDCARD, "service-defaults name must be the name of a service, and not a wildcard");
-    let mut errors = Vec::from_iter(one_of(tree, "BalanceInboundConnections", &["exact_balance"]).err());
-    if tree.has("UpstreamConfig") && tree.has("Destination") {
-        errors.push("UpstreamConfig and Destination are mutually exclusive for service defaults".into());
-    } else if tree.has("Destination") {
-        errors.extend(errors_of_destination(&tree["Destination"]));
-    }
-    for settings in tree["UpstreamConfig"].items("Overrides") {
-        let name = settings.text("Name");
-        let checked = match name {
-            "" => Err("Name is required".into()),
-            WILDCARD => Err("Wildcard name is not supported".into()),
-            _ => upstream(settings),
-        };
-        errors.extend(checked.err().map(|error| format!("error in upstream override for {name}: {error}")));
-    }
-    let general = &tree["UpstreamConfig"]["Defaults"];
-    let checked = if general.has("Name") { Err("Name must be empty".into()) } else { upstream(general) };
-    errors.extend(checked.err().map(|error| format!("error in upstream defaults: {error}")));
-    none_of(&errors)?;
-    each(tree["RateLimits"]["InstanceLevel"].items("Routes"), "RateLimits.InstanceLevel.Routes[#] ", &|route| {
-        ensure!(route.count(&PATHS) == 1, "must have exactly one of PathExact, PathPrefix and PathRegex");
-        Ok(())
-    })?;
-    of_both(tree)
-}
-
-pub(super) fn proxy(tree: &Value) -> Checked {
-    parts::is_global(tree)?;
-    access_logs(&tree["AccessLogs"])?;
-    parts::failover_policy(&tree["FailoverPolicy"])?;
-    parts::locality(tree)?;
-    of_both(tree)
-}
-
-fn of_both(tree: &Value) -> Checked {
-    one_of(tree, "MutualTLSMode", &["strict", "permissive"])?;
-    each(tree.items("EnvoyExtensions"), "invalid EnvoyExtensions[#]: ", &|extension| {
-        let name = extension.text("Name");
-        ensure!(
-            name.strip_prefix("builtin/").is_some_and(|it| EXTENSIONS.contains(&it)),
-            "name {name:?} is not a built-in extension"
-        );
-        Ok(())
+pub(super) fn service(entry: &ServiceDefaults) -> Checked {
+    ensure!(entry.name != WILDCARD, "service-defaults name must be the name of a service, and not a wildcard");
+    none_of(&match (&entry.upstreams, &entry.destination) {
+        (Some(_), Some(_)) => vec!["UpstreamConfig and Destination are mutually exclusive for service defaults".into()],
+        (Some(upstreams), None) => errors_of_upstreams(upstreams),
+        (None, Some(destination)) => errors_of_destination(destination),
+        (None, None) => Vec::new(),
     })
 }
 
-fn errors_of_destination(destination: &Value) -> Vec<String> {
+pub(super) fn proxy(entry: &ProxyDefaults) -> Checked {
+    is_global(&entry.name)?;
+    access_logs(&entry.access_logs)
+}
+
+fn errors_of_upstreams(upstreams: &Upstreams) -> Vec<String> {
     let mut errors = Vec::new();
     let mut seen = BTreeSet::new();
-    if !destination.has("Addresses") {
+    for settings in &upstreams.overrides {
+        let error = match settings.name.as_str() {
+            "" => "Name is required",
+            WILDCARD => "Wildcard name is not supported",
+            name if !seen.insert((name, &settings.peer)) => "it is overridden more than once",
+            _ => continue,
+        };
+        errors.push(format!("error in upstream override for {}: {error}", settings.name));
+    }
+    if upstreams.defaults.as_ref().is_some_and(|settings| !settings.name.is_empty()) {
+        errors.push("error in upstream defaults: Name must be empty".into());
+    }
+    errors
+}
+
+fn errors_of_destination(destination: &ExternalDestination) -> Vec<String> {
+    let mut errors = Vec::new();
+    let mut seen = BTreeSet::new();
+    if destination.addresses.is_empty() {
         errors.push("Destination must contain at least one valid address".into());
     }
-    for address in destination.texts("Addresses") {
+    for address in &destination.addresses {
         if !seen.insert(address) {
             errors.push(format!("Duplicate address '{address}' is not allowed"));
         } else if !is_host_name(address) || address.contains('*') {
@@ -75,49 +55,25 @@ fn errors_of_destination(destination: &Value) -> Vec<String> {
             ));
         }
     }
-    if !(1..=65_535).contains(&destination.int("Port")) {
-        errors.push(format!("Invalid Port number {}", destination.int("Port")));
+    if destination.port == 0 {
+        errors.push("Invalid Port number 0".into());
     }
     errors
 }
 
-fn upstream(settings: &Value) -> Checked {
-    let checks = [
-        passive_check(&settings["PassiveHealthCheck"]),
-        limits(&settings["Limits"]),
-        one_of(settings, "BalanceOutboundConnections", &["exact_balance"]),
-    ];
-    none_of(&checks.into_iter().filter_map(Result::err).collect::<Vec<_>>())
-}
-
-fn passive_check(check: &Value) -> Checked {
-    for (name, words) in [("Interval", "interval"), ("BaseEjectionTime", "base_ejection_time")] {
-        ensure!(check.int(name) >= 0, "passive health check {words} cannot be negative");
+fn access_logs(logs: &AccessLogs) -> Checked {
+    match logs.sink {
+        Some(LogType::File) => {
+            ensure!(!logs.path.is_empty(), "path must be specified when using file type access logs")
+        }
+        _ => ensure!(logs.path.is_empty(), "path is only valid for file type access logs"),
     }
-    for name in ["EnforcingConsecutive5xx", "EnforcingConsecutiveGatewayFailure", "MaxEjectionPercent"] {
-        ensure!(check.int(name) <= 100, "passive health check {name} must be a percentage between 0 and 100");
-    }
+    ensure!(
+        logs.json_format.is_empty() || logs.text_format.is_empty(),
+        "cannot specify both access log JSONFormat and TextFormat"
+    );
+    let format = tree::parse(or(&logs.json_format, "{}").as_bytes());
+    let format = format.map_err(|error| format!("invalid access log json for JSON format: {error}"))?;
+    ensure!(format.is_object(), "invalid access log json for JSON format: it must be an object");
     Ok(())
-}
-
-pub(super) fn limits(limits: &Value) -> Checked {
-    for (name, words) in [
-        ("MaxConnections", "connections"),
-        ("MaxPendingRequests", "pending requests"),
-        ("MaxConcurrentRequests", "concurrent requests"),
-    ] {
-        ensure!(limits.int(name) >= 0, "max {words} cannot be negative");
-    }
-    passive_check(&limits["PassiveHealthCheck"])
-}
-
-fn access_logs(logs: &Value) -> Checked {
-    match logs.text("Type") {
-        "file" => ensure!(logs.has("Path"), "path must be specified when using file type access logs"),
-        "" | "stdout" | "stderr" => ensure!(!logs.has("Path"), "path is only valid for file type access logs"),
-        other => return Err(format!("invalid access log type: {other}")),
-    }
-    ensure!(logs.count(&["JSONFormat", "TextFormat"]) <= 1, "cannot specify both access log JSONFormat and TextFormat");
-    let format = tree::parse(logs.text_or("JSONFormat", "{}").as_bytes());
-    format.map(drop).map_err(|error| format!("invalid access log json for JSON format: {error}"))
 }

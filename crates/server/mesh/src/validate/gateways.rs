@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use quorate_base::spelling::did_you_mean;
 use serde_json::Value;
 
 use super::parts::{has_inner_wildcard, is_host_name, tls};
 use crate::context::{Checked, ensure};
 use crate::entry::is_http;
+use crate::model::Protocol;
 use crate::tree::{Tree, WILDCARD, is_zero};
 
 pub(super) fn ingress(tree: &Value) -> Checked {
@@ -17,12 +19,14 @@ pub(super) fn ingress(tree: &Value) -> Checked {
         let protocol = listener.text("Protocol");
         ensure!(ports.insert(port), "port {port} declared on two listeners");
         ensure!(
-            protocol == "tcp" || is_http(protocol),
-            "protocol must be 'tcp', 'http', 'http2', or 'grpc'. '{protocol}' is an unsupported protocol"
+            Protocol::parse(protocol).is_some(),
+            "protocol must be 'tcp', 'http', 'http2', or 'grpc'. '{protocol}' is an unsupported protocol{}",
+            did_you_mean(protocol, Protocol::WORDS.iter().copied())
         );
         ensure!(listener.has("Services"), "No service declared for listener with port {port}");
         tls(&listener["TLS"])?;
-        let checked = services(listener).and_then(|()| secret_source(tree, listener));
+        let checked =
+            services(listener).and_then(|()| secret_source(tree, listener)).and_then(|()| tls_is_on(tree, listener));
         checked.map_err(|error| format!("{error} (listener on port {port})"))?;
         for it in listener.items("Services") {
             let name = it.text("Name");
@@ -82,6 +86,17 @@ fn secret_source(gateway: &Value, listener: &Value) -> Checked {
     has_cluster(listener, &[gateway])
 }
 
+/// Versions and cipher suites don't turn TLS on, so a listener with nothing else would take plain text.
+fn tls_is_on(gateway: &Value, listener: &Value) -> Checked {
+    let mut levels = listener.items("Services").iter().chain([listener, gateway]);
+    ensure!(
+        listener["TLS"].count(&["TLSMinVersion", "TLSMaxVersion", "CipherSuites"]) == 0
+            || levels.any(|level| level["TLS"].has("Enabled") || has_sds(&[level], "CertResource")),
+        "TLS.Enabled or TLS.SDS is required if TLS versions or CipherSuites are set"
+    );
+    Ok(())
+}
+
 fn service(gateway: &Value, listener: &Value, service: &Value) -> Checked {
     for (name, word) in [("RequestHeaders", "request"), ("ResponseHeaders", "response")] {
         ensure!(
@@ -121,6 +136,10 @@ pub(super) fn terminating(tree: &Value) -> Checked {
         ensure!(
             service.count(&["CertFile", "KeyFile"]) == 0 || service.count(&["CertFile", "KeyFile", "CAFile"]) == 3,
             "Service {name:?} must have a CertFile, CAFile, and KeyFile specified for TLS origination"
+        );
+        ensure!(
+            service.has("CAFile") || !service.has("SNI"),
+            "Service {name:?} must have a CAFile with its SNI, or it would get plain text"
         );
     }
     Ok(())

@@ -2,86 +2,79 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
+use quorate_base::spelling::did_you_mean;
 
-use super::parts::{TEXT_BYTES_MAX, each, errors_of_meta, http_match};
+use super::parts::{TEXT_BYTES_MAX, each, errors_of_meta};
+use super::requests;
 use crate::context::{Checked, ensure};
-use crate::entry::jwt_providers;
-use crate::tree::{Tree, WILDCARD, is_zero};
+use crate::model::{Action, Intention, Permission, PermissionMatch, ServiceIntentions, Source, Typed};
+use crate::tree::WILDCARD;
 
 /// Lists of intentions show an entry's metadata and JWT requirement once for each source. This bounds the product.
 const REPEATED_BYTES_MAX: usize = 4 << 20;
 
-pub(super) fn entry(tree: &Value) -> Checked {
-    whole_wildcard(tree, "Name")?;
-    ensure!(!jwt_providers(tree).contains(&""), "JWT provider name is required");
-    let sources = tree.items("Sources");
+/// `is_stored` says for each source whether the write leaves it as it is. Such a source is not checked again.
+pub(super) fn entry(entry: &ServiceIntentions, is_stored: &[bool]) -> Checked {
+    whole_wildcard(&entry.name, "Name")?;
+    let sources = &entry.sources;
     ensure!(!sources.is_empty(), "At least one source is required");
-    let shared_bytes = tree["Meta"].to_string().len() + tree["JWT"].to_string().len();
+    let shared_bytes = entry.meta.write().to_string().len() + entry.jwt.write().to_string().len();
     ensure!(
         shared_bytes <= REPEATED_BYTES_MAX / sources.len(),
         "Meta and JWT are too large for {} sources",
         sources.len()
     );
-    each(sources, "Sources[#].", &|it| source(it, tree.text("Name")))?;
+    let marked = Vec::from_iter(sources.iter().zip(is_stored));
+    each(&marked, "Sources[#].", &|(it, is_stored)| if **is_stored { Ok(()) } else { source(it, &entry.name) })?;
     let mut seen = BTreeSet::new();
-    for (at, source) in sources.iter().enumerate() {
-        let place = match (source.text("Peer"), source.text("SamenessGroup")) {
-            ("", "") => String::new(),
-            ("", group) => format!("sameness-group({group:?}) "),
-            (peer, _) => format!("peer({peer:?}) "),
-        };
-        let name = format!("{place}{:?}", source.text("Name"));
-        ensure!(seen.insert(name.clone()), "Sources[{at}] defines {name} more than once");
+    for (at, Source { name, peer, sameness_group, .. }) in sources.iter().enumerate() {
+        let place = if peer.is_empty() { String::new() } else { format!("peer({peer:?}) ") };
+        ensure!(seen.insert((name, peer, sameness_group)), "Sources[{at}] defines {place}{name:?} more than once");
     }
     Ok(())
 }
 
 /// What is wrong with an intention that is written by id.
-pub(crate) fn errors_of_intention(intention: &Value) -> Vec<String> {
-    let ends = ["SourceName", "DestinationName"];
-    let mut errors: Vec<_> =
-        ends.iter().filter(|end| !intention.has(end)).map(|end| format!("{end} must be set")).collect();
-    errors.extend(ends.iter().filter_map(|end| whole_wildcard(intention, end).err()));
-    errors.extend(description(intention).err());
-    errors.extend(errors_of_meta(&intention["Meta"]));
-    errors.extend(action(intention).err());
-    if intention.has("Permissions") {
+pub(crate) fn errors_of_intention(intention: &Intention) -> Vec<String> {
+    let ends = [(&intention.source_name, "SourceName"), (&intention.destination_name, "DestinationName")];
+    let missing = ends.iter().filter(|(name, _)| name.is_empty());
+    let mut errors: Vec<_> = missing.map(|(_, field)| format!("{field} must be set")).collect();
+    errors.extend(ends.iter().filter_map(|(name, field)| whole_wildcard(name, field).err()));
+    errors.extend(description(&intention.description).err());
+    errors.extend(errors_of_meta(&intention.meta));
+    errors.extend(action(&intention.action).err());
+    if !intention.permissions.is_empty() {
         errors.push("Permissions must not be set when using the legacy APIs".into());
     }
-    errors.extend(source_type(intention, "SourceType").err());
+    errors.extend(source_type(&intention.source_type, "SourceType").err());
     errors
 }
 
-fn source(source: &Value, destination: &str) -> Checked {
-    ensure!(source.has("Name"), "Name is required");
-    whole_wildcard(source, "Name")?;
-    for (name, words) in [("Peer", "peer"), ("SamenessGroup", "sameness group")] {
-        ensure!(!source.text(name).contains('*'), "{name}: cannot use wildcard '*' in {words}");
-    }
-    ensure!(
-        source.count(&["Peer", "SamenessGroup"]) <= 1,
-        "SamenessGroup: cannot set SamenessGroup and Peer at the same time"
-    );
-    description(source)?;
-    ensure!(source.has("LegacyID") || !source.has("LegacyMeta"), "LegacyMeta must be omitted");
-    if source.has("Permissions") {
-        ensure!(!source.has("Action"), "Action must be omitted if Permissions are specified");
-        ensure!(destination != WILDCARD, "Permissions cannot be specified on intentions with wildcarded destinations");
+fn source(source: &Source, destination: &str) -> Checked {
+    ensure!(!source.name.is_empty(), "Name is required");
+    whole_wildcard(&source.name, "Name")?;
+    ensure!(!source.peer.contains('*'), "Peer: cannot use wildcard '*' in peer");
+    description(&source.description)?;
+    ensure!(!source.legacy_id.is_empty() || source.legacy_meta.is_empty(), "LegacyMeta must be omitted");
+    if source.permissions.is_empty() {
+        action(&source.action)?;
     } else {
-        action(source)?;
+        ensure!(source.action == Action::Unset, "Action must be omitted if Permissions are specified");
+        ensure!(destination != WILDCARD, "Permissions cannot be specified on intentions with wildcarded destinations");
     }
-    source_type(source, "Type")?;
-    each(source.items("Permissions"), "Permissions[#].", &|permission| {
-        action(permission)?;
-        ensure!(permission.has("HTTP"), "HTTP is required");
-        ensure!(!is_zero(&permission["HTTP"]), "HTTP should not be empty");
-        http_match(&permission["HTTP"], '.').map_err(|error| format!("HTTP{error}"))
-    })
+    source_type(&source.source_type, "Type")?;
+    each(&source.permissions, "Permissions[#].", &permission)?;
+    Permission::runs(&source.permissions).map(drop).map_err(|error| format!("Permissions: {error}"))
 }
 
-fn whole_wildcard(tree: &Value, field: &str) -> Checked {
-    let name = tree.text(field);
+fn permission(permission: &Permission) -> Checked {
+    action(&permission.action)?;
+    let http = permission.http.as_ref().ok_or("HTTP is required")?;
+    ensure!(*http != PermissionMatch::default(), "HTTP should not be empty");
+    requests::of_permission(http).map_err(|error| format!("HTTP{error}"))
+}
+
+fn whole_wildcard(name: &str, field: &str) -> Checked {
     ensure!(
         name == WILDCARD || !name.contains('*'),
         "{field}: wildcard character '*' cannot be used with partial values"
@@ -89,17 +82,21 @@ fn whole_wildcard(tree: &Value, field: &str) -> Checked {
     Ok(())
 }
 
-fn description(tree: &Value) -> Checked {
-    ensure!(tree.text("Description").len() <= TEXT_BYTES_MAX, "Description exceeds maximum length {TEXT_BYTES_MAX}");
+fn description(text: &str) -> Checked {
+    ensure!(text.len() <= TEXT_BYTES_MAX, "Description exceeds maximum length {TEXT_BYTES_MAX}");
     Ok(())
 }
 
-fn action(tree: &Value) -> Checked {
-    ensure!(matches!(tree.text("Action"), "allow" | "deny"), "Action must be set to 'allow' or 'deny'");
+fn action(action: &Action) -> Checked {
+    ensure!(
+        matches!(action, Action::Allow | Action::Deny),
+        "Action must be set to 'allow' or 'deny'{}",
+        did_you_mean(action.word(), ["allow", "deny"])
+    );
     Ok(())
 }
 
-fn source_type(tree: &Value, field: &str) -> Checked {
-    ensure!(matches!(tree.text(field), "" | "consul"), "{field} must be set to 'consul'");
+fn source_type(word: &str, field: &str) -> Checked {
+    ensure!(matches!(word, "" | "consul"), "{field} must be set to 'consul'");
     Ok(())
 }

@@ -1,11 +1,11 @@
 //! Checks the parts that several kinds have.
 
-use std::collections::BTreeSet;
-
+use quorate_base::spelling::did_you_mean;
 use serde_json::Value;
 
 use crate::context::{Checked, ensure};
 use crate::kinds::GLOBAL;
+use crate::model::Texts;
 use crate::tree::Tree;
 
 /// Consul's limits on metadata.
@@ -14,11 +14,10 @@ const META_KEY_BYTES_MAX: usize = 128;
 pub(super) const TEXT_BYTES_MAX: usize = 512;
 
 pub(super) const METHODS: [&str; 9] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "CONNECT", "OPTIONS", "TRACE"];
-pub(super) const PATHS: [&str; 3] = ["PathExact", "PathPrefix", "PathRegex"];
 const TLS_VERSIONS: [&str; 5] = ["TLS_AUTO", "TLSv1_0", "TLSv1_1", "TLSv1_2", "TLSv1_3"];
 
 /// Checks each item of a list. An error gets the prefix, with the item's position in place of `#`.
-pub(super) fn each(items: &[Value], prefix: &str, check: &dyn Fn(&Value) -> Checked) -> Checked {
+pub(super) fn each<T>(items: &[T], prefix: &str, check: &dyn Fn(&T) -> Checked) -> Checked {
     for (at, item) in items.iter().enumerate() {
         check(item).map_err(|error| prefix.replace('#', &at.to_string()) + &error)?;
     }
@@ -28,25 +27,29 @@ pub(super) fn each(items: &[Value], prefix: &str, check: &dyn Fn(&Value) -> Chec
 /// Checks that a field is empty, or one of some words.
 pub(super) fn one_of(tree: &Value, name: &str, words: &[&str]) -> Checked {
     let word = tree.text(name);
-    ensure!(word.is_empty() || words.contains(&word), "Invalid {name} {word:?}. Must be one of {words:?}");
+    ensure!(
+        word.is_empty() || words.contains(&word),
+        "Invalid {name} {word:?}. Must be one of {words:?}{}",
+        did_you_mean(word, words.iter().copied())
+    );
     Ok(())
 }
 
-pub(super) fn is_global(tree: &Value) -> Checked {
-    ensure!(tree.text("Name") == GLOBAL, "invalid name ({:?}), only {GLOBAL:?} is supported", tree.text("Name"));
+pub(super) fn is_global(name: &str) -> Checked {
+    ensure!(name == GLOBAL, "invalid name ({name:?}), only {GLOBAL:?} is supported");
     Ok(())
 }
 
-pub(super) fn errors_of_meta(meta: &Value) -> Vec<String> {
+pub(super) fn errors_of_meta(meta: &Texts) -> Vec<String> {
     let mut errors = Vec::new();
-    if meta.pairs().count() > META_PAIRS_MAX {
+    if meta.len() > META_PAIRS_MAX {
         errors.push(format!("Meta exceeds maximum element count {META_PAIRS_MAX}"));
     }
-    for (key, _) in meta.pairs() {
+    for (key, value) in meta {
         if key.len() > META_KEY_BYTES_MAX {
             errors.push(format!("Meta key {key:?} exceeds maximum length {META_KEY_BYTES_MAX}"));
         }
-        if meta.text(key).len() > TEXT_BYTES_MAX {
+        if value.len() > TEXT_BYTES_MAX {
             errors.push(format!("Meta value for key {key:?} exceeds maximum length {TEXT_BYTES_MAX}"));
         }
     }
@@ -69,38 +72,15 @@ pub(super) fn has_inner_wildcard(host: &str) -> bool {
     host.strip_prefix("*.").unwrap_or(host).contains('*')
 }
 
-/// Checks the conditions on a request, in a route or an intention. In errors, `dot` precedes the names of fields.
-pub(super) fn http_match(http: &Value, dot: char) -> Checked {
-    for name in ["PathExact", "PathPrefix"] {
-        ensure!(http.text_or(name, "/").starts_with('/'), "{dot}{name} doesn't start with '/': {:?}", http.text(name));
-    }
-    ensure!(http.count(&PATHS) <= 1, " should only contain at most one of PathExact, PathPrefix, or PathRegex");
-    for (list, choices) in
-        [("Header", "Present, Exact, Prefix, Suffix, or Regex"), ("QueryParam", "Present, Exact, or Regex")]
-    {
-        each(http.items(list), &format!("{dot}{list}[#] "), &|item| {
-            ensure!(item.has("Name"), "missing required Name field");
-            let tests = item.count(&["Present", "Exact", "Prefix", "Suffix", "Contains", "Regex"]);
-            ensure!(tests == 1, "should only contain one of {choices}");
-            Ok(())
-        })?;
-    }
-    let mut seen = BTreeSet::new();
-    for method in http.texts("Methods") {
-        ensure!(METHODS.contains(&method), "{dot}Methods contains an invalid method {method:?}");
-        ensure!(seen.insert(method), "{dot}Methods contains {method:?} more than once");
-    }
-    Ok(())
-}
-
 pub(super) fn tls(tls: &Value) -> Checked {
     let min = tls.text_or("TLSMinVersion", tls.text("MinVersion"));
     let max = tls.text_or("TLSMaxVersion", tls.text("MaxVersion"));
     for version in [min, max] {
         ensure!(
             version.is_empty() || TLS_VERSIONS.contains(&version),
-            "no matching TLS version found for {version}, please specify one of [{}]",
-            TLS_VERSIONS.join(", ")
+            "no matching TLS version found for {version}, please specify one of [{}]{}",
+            TLS_VERSIONS.join(", "),
+            did_you_mean(version, TLS_VERSIONS)
         );
     }
     ensure!(
@@ -124,13 +104,4 @@ fn is_envoy_suite(suite: &str) -> bool {
         "TLS_ECDHE_ECDSA" | "TLS_ECDHE_RSA" => is_aes || cipher == "CHACHA20_POLY1305_SHA256",
         _ => is_aes && exchange == "TLS_RSA",
     }
-}
-
-pub(super) fn failover_policy(policy: &Value) -> Checked {
-    one_of(policy, "Mode", &["sequential", "order-by-locality"]).map_err(|error| format!("Failover policy: {error}"))
-}
-
-pub(super) fn locality(tree: &Value) -> Checked {
-    one_of(&tree["PrioritizeByLocality"], "Mode", &["none", "failover"])
-        .map_err(|error| format!("PrioritizeByLocality: {error}"))
 }

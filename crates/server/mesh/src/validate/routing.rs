@@ -2,78 +2,63 @@
 
 use std::collections::BTreeSet;
 
-use quorate_filter::{Filter, NO_FIELDS};
-use serde_json::Value;
+use quorate_base::spelling::did_you_mean;
+use quorate_filter::{Filter, HEALTH_SERVICE};
 
-use super::parts::{self, each, http_match, is_label};
+use super::parts::{each, is_label};
+use super::requests;
 use crate::context::{Checked, ensure};
-use crate::tree::{Tree, WILDCARD, hundredths, is_zero};
+use crate::model::{
+    BalancerPolicy, Failover, HashField, HashPolicy, LoadBalancer, Redirect, Resolver, Router, Splitter, Step, Subset,
+};
+use crate::tree::{WILDCARD, or};
 
-const RETRY_CONDITIONS: [&str; 12] = [
-    "5xx",
-    "gateway-error",
-    "reset",
-    "connect-failure",
-    "envoy-ratelimited",
-    "retriable-4xx",
-    "refused-stream",
-    "cancelled",
-    "deadline-exceeded",
-    "internal",
-    "resource-exhausted",
-    "unavailable",
-];
+/// Envoy's default.
+const RING_SIZE_MIN: u32 = 1_024;
 
-pub(super) fn router(tree: &Value) -> Checked {
-    each(tree.items("Routes"), "Route[#]", &|route| {
-        let http = &route["Match"]["HTTP"];
-        let destination = &route["Destination"];
-        http_match(http, ' ')?;
+pub(super) fn router(router: &Router) -> Checked {
+    each(&router.routes, "Route[#]", &|route| {
+        route.http().map_or(Ok(()), requests::of_route)?;
+        let has_literal_path = route.http().is_some_and(|it| !it.path_exact.is_empty() || !it.path_prefix.is_empty());
         ensure!(
-            !destination.has("PrefixRewrite") || http.has("PathExact") || http.has("PathPrefix"),
+            has_literal_path || route.destination.as_ref().is_none_or(|it| it.prefix_rewrite.is_empty()),
             " cannot make use of PrefixRewrite without configuring either PathExact or PathPrefix"
         );
-        for condition in destination.texts("RetryOn") {
-            ensure!(RETRY_CONDITIONS.contains(&condition), " contains an invalid retry condition: {condition:?}");
-        }
         Ok(())
     })
 }
 
-pub(super) fn splitter(tree: &Value) -> Checked {
-    ensure!(tree.has("Splits"), "no splits configured");
+pub(super) fn splitter(splitter: &Splitter) -> Checked {
+    ensure!(!splitter.splits.is_empty(), "no splits configured");
     let mut seen = BTreeSet::new();
-    let mut sum = 0;
-    for split in tree.items("Splits") {
-        let service = split.text_or("Service", tree.text("Name"));
-        let [subset, namespace, partition] = ["ServiceSubset", "Namespace", "Partition"].map(|name| split.text(name));
-        let place = format!("service={service:?}, subset={subset:?}, namespace={namespace:?}, partition={partition:?}");
-        let edits_headers = split.has("RequestHeaders") || split.has("ResponseHeaders");
-        ensure!(edits_headers || seen.insert(place.clone()), "split destination occurs more than once: {place}");
-        sum += i64::from(hundredths(split["Weight"].as_f64().unwrap_or_default() as f32));
+    for split in splitter.splits.iter().filter(|it| it.request_headers.is_none() && it.response_headers.is_none()) {
+        let step = Step { service: or(&split.service, &splitter.name), ..split.step() };
+        let Step { service, service_subset: subset, namespace, partition, .. } = step;
+        ensure!(
+            seen.insert(step),
+            "split destination occurs more than once: service={service:?}, subset={subset:?}, namespace={namespace:?}, \
+             partition={partition:?}"
+        );
     }
+    let sum: u64 = splitter.splits.iter().map(|split| u64::from(split.weight.hundredths)).sum();
     ensure!(sum == 100 * 100, "the sum of all split weights must be 100, not {:.6}", sum as f32 / 100.0);
     Ok(())
 }
 
-pub(super) fn resolver(tree: &Value) -> Checked {
-    tree["Subsets"].pairs().try_for_each(|(name, it)| subset(name, it))?;
-    let default = tree.text("DefaultSubset");
-    ensure!(default.is_empty() || tree["Subsets"].has(default), "DefaultSubset {default:?} is not a valid subset");
-    parts::locality(tree)?;
-    if tree.has("Redirect") {
-        redirect(tree, &tree["Redirect"])?;
+pub(super) fn resolver(resolver: &Resolver) -> Checked {
+    resolver.subsets.iter().try_for_each(|(name, it)| subset(name, it))?;
+    let default = &resolver.default_subset;
+    if !default.is_empty() {
+        known_subset(resolver, default, format_args!("DefaultSubset {default:?} is not a valid subset"))?;
     }
-    for (name, rule) in tree["Failover"].pairs() {
-        failover(tree, name, rule).map_err(|error| format!("Bad Failover[{name:?}]{error}"))?;
+    resolver.redirect.iter().try_for_each(|to| redirect(resolver, to))?;
+    for (name, rule) in &resolver.failover {
+        failover(resolver, name, rule).map_err(|error| format!("Bad Failover[{name:?}]{error}"))?;
     }
-    for name in ["ConnectTimeout", "RequestTimeout"] {
-        ensure!(tree.duration(name).0 >= 0, "Bad {name} '{}', must be >= 0", tree.text(name));
-    }
-    load_balancer(&tree["LoadBalancer"]).map_err(|error| format!("Bad LoadBalancer {error}"))
+    resolver.load_balancer.iter().try_for_each(load_balancer).map_err(|error| format!("Bad LoadBalancer {error}"))
 }
 
-fn subset(name: &str, subset: &Value) -> Checked {
+fn subset(name: &str, subset: &Subset) -> Checked {
     ensure!(!name.is_empty(), "Subset defined with empty name");
     ensure!(name.len() <= 63, "Subset {name:?} is invalid: must be non-empty and 63 characters or fewer");
     ensure!(
@@ -81,87 +66,94 @@ fn subset(name: &str, subset: &Value) -> Checked {
         "Subset {name:?} is invalid: must be 63 characters or fewer, begin or end with lower case alphanumeric \
          characters, and contain lower case alphanumeric characters or '-' in between"
     );
-    // As in Consul, only the syntax counts.
-    match Filter::parse(subset.text("Filter"), &NO_FIELDS) {
-        Err(error) if !error.is_schema_mismatch() => {
-            Err(format!("Filter for subset {name:?} is not a valid expression: {}", error.reason()))
-        }
-        _ => Ok(()),
-    }
+    let filter = Filter::parse(&subset.filter, &HEALTH_SERVICE).map(drop);
+    filter.map_err(|error| format!("Filter for subset {name:?} is not a valid expression: {}", error.reason()))
 }
 
-fn redirect(tree: &Value, to: &Value) -> Checked {
-    ensure!(!tree.has("Failover"), "Redirect and Failover cannot both be set");
-    ensure!(!is_zero(to), "Redirect is empty");
-    for name in ["ServiceSubset", "Namespace", "Partition", "Peer"] {
-        ensure!(to.has("Service") || !to.has(name), "Redirect.{name} defined without Redirect.Service");
-    }
-    place(tree, to).map_err(|error| format!("Redirect.{error}"))
-}
-
-fn failover(tree: &Value, subset: &str, rule: &Value) -> Checked {
-    ensure!(subset == WILDCARD || tree["Subsets"].has(subset), ": not a valid subset");
-    place(tree, rule).map_err(|error| format!(".{error}"))?;
-    ensure!(
-        rule.count(&["Service", "ServiceSubset", "Namespace", "Targets", "Datacenters"]) > 0,
-        ": one of Service, ServiceSubset, Namespace, Targets, or Datacenters is required"
-    );
-    parts::failover_policy(&rule["Policy"]).map_err(|error| format!(": {error}"))?;
-    for name in ["Datacenters", "ServiceSubset", "Service"] {
-        ensure!(rule.count(&["Targets", name]) <= 1, ": Targets cannot be set with {name}");
-    }
-    ensure!(!rule.texts("Datacenters").contains(&""), ".Datacenters: found empty datacenter");
-    each(rule.items("Targets"), ".Targets[#]: ", &|target| place(tree, target))
-}
-
-/// Checks where a redirect or a failover leads.
-fn place(tree: &Value, to: &Value) -> Checked {
-    ensure!(!to.has("SamenessGroup"), "SamenessGroup is not supported: Quorate has no cluster peering or partitions");
-    for name in ["ServiceSubset", "Partition", "Datacenter"] {
-        ensure!(to.count(&["Peer", name]) <= 1, "Peer cannot be set with {name}");
-    }
-    let own = tree.text("Name");
-    let subset = to.text("ServiceSubset");
-    ensure!(
-        subset.is_empty() || to.text_or("Service", own) != own || tree["Subsets"].has(subset),
-        "ServiceSubset {subset:?} is not a valid subset of {own:?}"
-    );
+fn known_subset(resolver: &Resolver, name: &str, error: std::fmt::Arguments<'_>) -> Checked {
+    let known = resolver.subsets.keys().map(String::as_str);
+    ensure!(resolver.subsets.contains_key(name), "{error}{}", did_you_mean(name, known));
     Ok(())
 }
 
-fn load_balancer(balancer: &Value) -> Checked {
-    let policy = balancer.text("Policy");
-    let is_hashing = matches!(policy, "ring_hash" | "maglev");
+fn redirect(resolver: &Resolver, to: &Redirect) -> Checked {
+    ensure!(resolver.failover.is_empty(), "Redirect and Failover cannot both be set");
+    ensure!(*to != Redirect::default(), "Redirect is empty");
+    for (name, value) in
+        [("ServiceSubset", &to.service_subset), ("Namespace", &to.namespace), ("Partition", &to.partition)]
+    {
+        ensure!(!to.service.is_empty() || value.is_empty(), "Redirect.{name} defined without Redirect.Service");
+    }
+    step(resolver, to.step()).map_err(|error| format!("Redirect.{error}"))
+}
+
+fn failover(resolver: &Resolver, subset: &str, rule: &Failover) -> Checked {
+    if subset != WILDCARD {
+        known_subset(resolver, subset, format_args!(": not a valid subset"))?;
+    }
+    step(resolver, rule.step()).map_err(|error| format!(".{error}"))?;
     ensure!(
-        is_hashing || matches!(policy, "" | "random" | "round_robin" | "least_request"),
-        "policy: {policy:?} is not supported"
+        rule.step() != Step::default() || !rule.targets.is_empty() || !rule.datacenters.is_empty(),
+        ": one of Service, ServiceSubset, Namespace, Targets, or Datacenters is required"
     );
-    for (name, owner) in [("RingHashConfig", "ring_hash"), ("LeastRequestConfig", "least_request")] {
+    for (name, is_empty) in [
+        ("Datacenters", rule.datacenters.is_empty()),
+        ("ServiceSubset", rule.service_subset.is_empty()),
+        ("Service", rule.service.is_empty()),
+    ] {
+        ensure!(is_empty || rule.targets.is_empty(), ": Targets cannot be set with {name}");
+    }
+    ensure!(!rule.datacenters.iter().any(String::is_empty), ".Datacenters: found empty datacenter");
+    each(&rule.targets, ".Targets[#]: ", &|target| step(resolver, target.step()))
+}
+
+/// Checks where a redirect or a failover leads.
+fn step(resolver: &Resolver, to: Step<'_>) -> Checked {
+    let own = &resolver.name;
+    let subset = to.service_subset;
+    if subset.is_empty() || or(to.service, own) != own {
+        return Ok(());
+    }
+    known_subset(resolver, subset, format_args!("ServiceSubset {subset:?} is not a valid subset of {own:?}"))
+}
+
+fn load_balancer(balancer: &LoadBalancer) -> Checked {
+    let policy = balancer.policy.map_or("", BalancerPolicy::word);
+    for (name, is_set, owner) in [
+        ("RingHashConfig", balancer.ring_hash.is_some(), BalancerPolicy::RingHash),
+        ("LeastRequestConfig", balancer.least_request.is_some(), BalancerPolicy::LeastRequest),
+    ] {
         ensure!(
-            policy == owner || !balancer.has(name),
+            !is_set || balancer.policy == Some(owner),
             "configuration. {name} specified for incompatible load balancing policy {policy:?}"
         );
     }
+    if let Some(ring) = balancer.ring_hash.as_ref().filter(|ring| ring.maximum_ring_size != 0) {
+        let min = if ring.minimum_ring_size == 0 { RING_SIZE_MIN } else { ring.minimum_ring_size };
+        ensure!(min <= ring.maximum_ring_size, "RingHashConfig: MaximumRingSize is less than the minimum of {min}");
+    }
     ensure!(
-        is_hashing || !balancer.has("HashPolicies"),
+        balancer.is_hashing() || balancer.hash_policies.is_empty(),
         "configuration: HashPolicies specified for non-hash-based Policy: {policy:?}"
     );
-    each(balancer.items("HashPolicies"), "HashPolicy[#]: ", &hash_policy)
+    each(&balancer.hash_policies, "HashPolicy[#]: ", &hash_policy)
 }
 
-fn hash_policy(policy: &Value) -> Checked {
-    let field = policy.text("Field");
-    let has_value = policy.has("FieldValue");
-    ensure!(matches!(field, "" | "header" | "cookie" | "query_parameter"), "{field:?} is not a supported field");
-    if policy.has("SourceIP") {
-        ensure!(field.is_empty(), "A single hash policy cannot hash both a source address and a {field:?}");
+fn hash_policy(policy: &HashPolicy) -> Checked {
+    let field = policy.field.map_or("", HashField::word);
+    let has_value = !policy.field_value.is_empty();
+    if policy.source_ip {
+        ensure!(policy.field.is_none(), "A single hash policy cannot hash both a source address and a {field:?}");
         ensure!(!has_value, "A FieldValue cannot be specified when hashing SourceIP");
     }
-    match field {
-        "" => ensure!(!has_value, "FieldValue requires a Field to apply to"),
-        _ => ensure!(has_value, "Field {field:?} was specified without a FieldValue"),
+    match policy.field {
+        None => ensure!(!has_value, "FieldValue requires a Field to apply to"),
+        Some(_) => ensure!(has_value, "Field {field:?} was specified without a FieldValue"),
     }
-    ensure!(field == "cookie" || !policy.has("CookieConfig"), "cookie_config provided for {field:?}");
-    ensure!(policy["CookieConfig"].count(&["Session", "TTL"]) <= 1, "a session cookie cannot have an associated TTL");
+    if let Some(cookie) = &policy.cookie {
+        ensure!(policy.field == Some(HashField::Cookie), "cookie_config provided for {field:?}");
+        ensure!(!cookie.session || cookie.ttl.is_zero(), "a session cookie cannot have an associated TTL");
+    }
+    ensure!(policy.source_ip || policy.field.is_some(), "one of Field or SourceIP is required");
     Ok(())
 }

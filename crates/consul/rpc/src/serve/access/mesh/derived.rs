@@ -2,8 +2,9 @@
 
 use quorate_archive::structs::{field, to_json};
 use quorate_base::msgpack::Value;
-use quorate_mesh::{chain_options, remote, resolve_defaults};
-use quorate_protocol::{ConfigQuery, Refusal};
+use quorate_mesh::model::ChainOverrides;
+use quorate_mesh::{remote, resolve_defaults};
+use quorate_protocol::ConfigQuery;
 use serde_json::{Value as Json, json};
 
 use super::entries::nested;
@@ -27,9 +28,10 @@ pub(super) async fn defaults(context: &Context, arguments: &Value<'_>) -> Outcom
 pub(super) async fn chain(context: &Context, arguments: &Value<'_>) -> Outcome {
     require_default(arguments, &["EvaluateInNamespace", "EvaluateInPartition"])?;
     let overrides = ["OverrideMeshGateway", "OverrideProtocol", "OverrideConnectTimeout"];
-    let overrides = Json::from_iter(overrides.map(|name| (name, to_json(field(arguments, name))))).to_string();
-    let options = chain_options(overrides.as_bytes(), &field(arguments, "EvaluateInDatacenter").text());
-    let query =
-        ConfigQuery::Chain { service: field(arguments, "Name").text(), options: options.map_err(Refusal::Other)? };
+    let overrides = Json::from_iter(overrides.map(|name| (name, to_json(field(arguments, name)))));
+    // They come from the registration of a proxy, which Consul has accepted.
+    let overrides = ChainOverrides::from_config(&overrides);
+    let datacenter = field(arguments, "EvaluateInDatacenter").text();
+    let query = ConfigQuery::chain(&field(arguments, "Name").text(), &datacenter, &overrides);
     ask(context, query, Box::new(|json, meta| Ok(meta.with("Chain", Encoded(&remote::pack_chain(json))).into()))).await
 }

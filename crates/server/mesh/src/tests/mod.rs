@@ -1,6 +1,8 @@
 //! What Consul 1.13 can't judge: newer kinds, bounds, and the places where Quorate is stricter.
 //! The rest is compared with it in `testing/acceptance/differential`.
 
+mod flaws;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -31,7 +33,10 @@ impl Cluster {
     /// Returns the warnings. Each entry must survive an archive.
     fn write(&mut self, request: ConfigRequest) -> Result<String, String> {
         let id = format!("id-{}", self.0.len());
-        let plan = plan(&self.state(), &request, &OPEN, 1_234, &id).map_err(|error| format!("{error:?}"))?;
+        let plan = plan(&self.state(), &request, &OPEN, 1_234, &id).map_err(|error| match error {
+            Error::Invalid(text) => text,
+            denied => format!("{denied:?}"),
+        })?;
         match plan.edit {
             Some(ConfigEdit::Put(entry)) => {
                 let entry = ConfigEntry { stamp: Stamp { created: 1, modified: 2 }, ..(*entry).clone() };
@@ -50,6 +55,14 @@ impl Cluster {
         self.write(ConfigRequest::Put { entry, cas: None })
     }
 
+    /// Stores an entry unchecked, as a restore or an earlier release does. Returns its body.
+    fn store(&mut self, kind: &str, fields: &str) -> String {
+        let entry = Entry::from_file(&format!("kind = {kind:?}\n{fields}")).unwrap();
+        let stored = crate::stored_entry(kind.into(), entry.name().into(), entry.to_json(), Stamp::default());
+        self.0.insert((kind.into(), entry.name().into()), stored);
+        entry.to_json()
+    }
+
     fn read(&self, query: ConfigQuery) -> String {
         query.evaluate(&self.state(), &OPEN).json
     }
@@ -59,6 +72,10 @@ impl Cluster {
         let uri = format!("spiffe://{domain}.consul/ns/default/dc/dc1/svc/{source}");
         rules.decide(&Identity::parse(&uri).unwrap()).is_allowed
     }
+}
+
+fn warnings_of(body: &str) -> String {
+    crate::warnings(&Entry::from_json(body.as_bytes()).unwrap()).join("\n")
 }
 
 #[track_caller]
@@ -104,9 +121,9 @@ fn only_settings_without_effect_get_a_warning() {
     let mut cluster = Cluster::default();
     let plain = r#"name = "a" protocol = "http" upstream_config { defaults { connect_timeout_ms = 1 } }"#;
     assert_eq!(cluster.put("service-defaults", plain).unwrap(), "");
-    let mixed =
-        r#"config { envoy_stats_tags = ["a=b"] } mode = "transparent" envoy_extensions { name = "builtin/lua" }"#;
-    assert!(cluster.put("proxy-defaults", mixed).unwrap().ends_with("no effect: EnvoyExtensions"));
+    let free_form = r#"config { envoy_stats_tags = ["a=b"] } mode = "transparent""#;
+    assert_eq!(cluster.put("proxy-defaults", free_form).unwrap(), "");
+    assert!(cluster.put("mesh", "validate_clusters = true").unwrap().ends_with("no effect: ValidateClusters"));
 }
 
 #[test]
@@ -126,7 +143,7 @@ fn intentions_that_cannot_be_enforced_deny() {
         { name = "grouped" sameness_group = "g" action = "allow" },
         { name = "both" sameness_group = "g" action = "allow" }, { name = "both" action = "allow" },
         { name = "far" peer = "p" action = "allow" }]"#;
-    assert_eq!(cluster.put("service-intentions", sources).unwrap().matches("are denied").count(), 2);
+    assert_eq!(warnings_of(&cluster.store("service-intentions", sources)).matches("are denied").count(), 2);
     assert_eq!(
         ["http", "grouped", "both", "far"].map(|it| cluster.allows("own", it, "db")),
         [false, false, true, true]
@@ -136,9 +153,8 @@ fn intentions_that_cannot_be_enforced_deny() {
     assert!(!cluster.allows("own", "far", "db"), "a peer's intention must not let in a local namesake");
 
     let with_jwt = r#"name = "api" jwt { providers { name = "sso" } } sources { name = "web" action = "allow" }"#;
-    assert_refused(cluster.put("service-intentions", with_jwt), "does not exist");
     cluster.put("jwt-provider", PROVIDER).unwrap();
-    assert!(cluster.put("service-intentions", with_jwt).unwrap().contains("deny all"));
+    assert!(warnings_of(&cluster.store("service-intentions", with_jwt)).contains("deny all"));
     assert!(!cluster.allows("own", "web", "api"));
     assert_refused(
         cluster.write(ConfigRequest::Delete { kind: "jwt-provider".into(), name: "SSO".into(), cas: None }),
@@ -199,11 +215,11 @@ fn chains_have_no_cycles_and_a_bounded_size() {
 }
 
 #[test]
-fn failover_targets_may_be_in_peers() {
+fn stored_failover_targets_may_be_in_peers() {
     let mut cluster = Cluster::default();
     let targets =
         r#"name = "a" failover "*" { targets = [{ peer = "p" }, { datacenter = "dc1" }, { service = "b" }] }"#;
-    cluster.put("service-resolver", targets).unwrap();
+    cluster.store("service-resolver", targets);
     let chain = stored(&cluster.read(ConfigQuery::Chain { service: "a".into(), options: "{}".into() }));
     let failover = &chain["Chain"]["Nodes"]["resolver:a.default.default.dc1"]["Resolver"]["Failover"];
     assert_eq!(failover["Targets"], json!(["a.default.default.external.p", "b.default.default.dc1"]));
@@ -264,7 +280,8 @@ fn tls_to_a_service_behind_a_gateway_that_protects_less_than_it_seems_gets_a_war
     let put = |fields| {
         Cluster::default().put("terminating-gateway", &format!(r#"name = "out" services {{ name = "db" {fields} }}"#))
     };
-    assert!(put(r#"sni = "db.example""#).unwrap().ends_with("get plain text: db"));
+    let plain = Cluster::default().store("terminating-gateway", r#"name = "out" services { name = "db" sni = "db" }"#);
+    assert!(warnings_of(&plain).ends_with("get plain text: db"));
     assert!(put(r#"ca_file = "/ca""#).unwrap().ends_with("in CAFile has signed: db"));
     assert_eq!(put(r#"ca_file = "/ca" sni = "db.example""#).unwrap(), "");
 }
