@@ -59,6 +59,8 @@ pub struct Policy {
     pub promotion_loss_max: Option<u64>,
     /// The lag from which a candidate is not promoted automatically. Default: none.
     pub promotion_lag_max_s: Option<u64>,
+    /// Whether only the other co-primary may replace one that has failed. By default it is merely preferred.
+    pub promotes_only_co_primary: bool,
     /// How far from the old primary the new one may be. Default: anywhere.
     pub reach: Reach,
     /// How long a candidate may make no progress with its relay log before the next one is tried. Default 30 s.
@@ -106,6 +108,7 @@ impl Default for Policy {
             loss_max: Loss::Nothing,
             promotion_loss_max: None,
             promotion_lag_max_s: None,
+            promotes_only_co_primary: false,
             reach: Reach::Anywhere,
             drain_patience_ms: 30_000,
             kills_blockers: true,

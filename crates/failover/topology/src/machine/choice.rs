@@ -195,11 +195,18 @@ impl Recovery {
             ),
             Reach::Anywhere => (false, ""),
         };
+        // A successor that somebody has named is their choice.
+        let needs_co_primary =
+            round.policy.promotes_only_co_primary && self.designated.is_none() && self.is_of_co_primary();
         let objections = [
             (replica.member.was_tried, "it could not be made writable"),
             (replica.member.rule == PromotionRule::MustNot, "its rule is must_not"),
             (is_listed(&round.policy.never_promoted, replica.key), "the configuration rules it out"),
             (is_too_far, too_far),
+            (
+                needs_co_primary && !replica.member.is_co_primary,
+                "it is not the co-primary (promote_only_co_primary; CoMasterRecoveryMustPromoteOtherCoMaster)",
+            ),
             (
                 self.requires_semi_sync && !replica.instance.semi_sync.is_available,
                 "it has no semi-synchronous replication",

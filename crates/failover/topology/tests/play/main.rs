@@ -152,6 +152,7 @@ impl World {
             ("loss-max", count) => self.policy.promotion_loss_max = count.parse().ok(),
             ("lag-max", seconds) => self.policy.promotion_lag_max_s = seconds.parse().ok(),
             ("enforces-read-only", _) => self.policy.enforces_read_only = true,
+            ("only-co-primary", _) => self.policy.promotes_only_co_primary = true,
             ("same-datacenter", _) => self.policy.reach = Reach::Datacenter,
             ("spares-blockers", _) => (self.policy.kills_blockers, self.policy.drain_patience_ms) = (false, 1_000),
             ("repairs", _) => (self.policy.recovers_read_only, self.policy.enforces_semi_sync_count) = (true, true),
