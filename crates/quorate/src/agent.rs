@@ -12,6 +12,7 @@
 mod auto_reload;
 mod banner;
 mod certificates;
+mod check_tls;
 mod cloud_join;
 mod cluster;
 mod cluster_ports;
@@ -41,6 +42,7 @@ mod recovery;
 mod registration;
 mod reload;
 mod remote_exec;
+mod self_signed;
 mod side_thread;
 mod signals;
 mod start;

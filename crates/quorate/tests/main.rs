@@ -5,6 +5,7 @@ mod acl_commands;
 mod certificates;
 mod cluster;
 mod commands;
+mod configuration;
 mod debug;
 mod dns_reload;
 mod failover;

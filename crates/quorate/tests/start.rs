@@ -210,7 +210,7 @@ fn a_file_that_was_cut_off_starts_nothing() {
     for content in ["", " \n", "\u{feff}"] {
         let file = scratch.file("blank.json", content);
         let output = run(QUORATE, &["validate", "-dev", &file]);
-        let skipped = format!("{file}: skipped, because it is empty\n");
+        let skipped = format!("{file}: it is empty\n");
         assert_eq!((output.status.code(), text(&output.stderr)), (Some(0), skipped));
     }
     // An empty text of HCL has no keys, in Consul as well.

@@ -2,7 +2,6 @@
 
 import json
 import pathlib
-import socket
 import sys
 import tempfile
 
@@ -51,22 +50,8 @@ def tls_is_served_and_demanded():
             same(agent["endpoint"]["address"], {"pipe": {"path": "alloc/tmp/consul_grpc.sock"}})
 
 
-def an_agent_starts_although_its_port_is_taken():
-    with staged() as stage, socket.socket() as other:
-        stage.add("web")
-        stage.agent.stop()
-        other.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        other.bind((LOOPBACK, stage.grpc_port))
-        other.listen()
-        stage.start()
-        agent = stage.api("agent/self")
-        same((agent["DebugConfig"]["GRPCPort"], "xDS" in agent), (-1, False))
-        code, output = stage.command("connect", "envoy", "-sidecar-for=web", "-bootstrap")
-        assert code == 1 and "The agent serves no gRPC" in output, output
-
-
 def the_guide_works_as_written():
     follow(ACCEPTANCE.parents[1] / "docs/operating/envoy.md", envoy=ENVOY_BIN)
 
 
-TESTS = [tls_is_served_and_demanded, an_agent_starts_although_its_port_is_taken, the_guide_works_as_written]
+TESTS = [tls_is_served_and_demanded, the_guide_works_as_written]

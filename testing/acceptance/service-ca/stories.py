@@ -114,11 +114,8 @@ def tokens_decide_who_gets_a_certificate(stage):
 
 @story
 def an_unusable_ca_is_refused_and_changes_nothing(stage):
-    server = stage.start("server", connect={"ca_provider": "vault"})
-    server.logs("no CA is created")
-    server.logs("all servers can read this format")
-    server.wait_for("/v1/status/leader", bool)
-    server.refuses(500, '"vault" is not supported', f"{LEAF}/web")
+    server = stage.start("server").ready()
+    server.refuses(500, '"vault" is not supported', CONFIGURATION, {"Provider": "vault", "Config": {}})
     own = stage.own_root(new_key(), "/CN=Own")
     server.configure(**own)
     before = server.identity(), server.call(CONFIGURATION)

@@ -148,6 +148,14 @@ impl Tls {
         }
     }
 
+    /// This node's CAs and certificate as they are now, for connections to other programs.
+    pub fn client(&self) -> quorate_tls::Client {
+        let current = self.current();
+        let configured = || current.incoming.as_ref().map(|incoming| incoming.certificate.clone());
+        let own = self.issued().or_else(configured).map(|own| own as _);
+        quorate_tls::Client { setup: current.parts.setup.clone(), roots: current.parts.roots.clone(), own }
+    }
+
     /// The configured CAs.
     pub fn authorities(&self) -> Arc<Roots> {
         self.current().parts.roots.clone()

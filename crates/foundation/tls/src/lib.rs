@@ -43,6 +43,6 @@ pub use self::names::ip_address;
 pub use self::own::{OwnCertificate, keys_match};
 pub use self::private_key::load as signing_key;
 pub use self::refusal::{Purpose, Refusal, Unusable};
-pub use self::setup::{CipherSuite, Setup, TlsVersion, Trust};
+pub use self::setup::{CipherSuite, Client, Setup, TlsVersion, Trust};
 pub use self::verifiers::AnyCertificate;
 pub use self::words::{NO_TLS, describe, explain, explain_io, tls_error};

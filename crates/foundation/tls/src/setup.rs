@@ -70,6 +70,17 @@ impl Default for Setup {
     }
 }
 
+/// What a node brings to the connections that it opens.
+#[derive(Clone, Debug)]
+pub struct Client {
+    /// How it speaks TLS.
+    pub setup: Setup,
+    /// Its CAs; empty if it has none.
+    pub roots: Arc<Roots>,
+    /// Its certificate.
+    pub own: Option<Arc<dyn ResolvesClientCert>>,
+}
+
 /// Why building a configuration can't fail.
 const HAS_SUITES: &str = "TLS 1.3 and its suites are always enabled";
 

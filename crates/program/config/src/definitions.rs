@@ -3,12 +3,12 @@
 //! Services and checks belong to the agent: [`Definitions`] converts them to its types and asks it whether it would
 //! accept them. [`watches`] handles the watches. An error is reported by file, line and key.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::slice;
 use std::sync::Arc;
 
 use quorate_agent::machine::Machine;
-use quorate_agent::{AgentError, CheckDefinition, ServiceDefinition, Settings as AgentSettings, UNSERVED};
+use quorate_agent::{AgentError, CheckDefinition, ServiceDefinition, Settings as AgentSettings};
 use quorate_api::definition::check_from_file;
 use quorate_hcl::{Kind as Tree, Member, Object, Value};
 use quorate_state::{CheckStatus, MEMBERSHIP_CHECK, SERVER_SERVICE};
@@ -43,8 +43,8 @@ pub struct Definitions {
 impl Definitions {
     /// Converts these definitions. Invalid ones are reported as findings.
     pub(super) fn of(mut written: Vec<Definition>, may_have_mesh: bool, findings: &mut Findings) -> Self {
-        written.retain_mut(|definition| definition.settle(&mut findings.warnings));
-        findings.warnings.extend(written.iter_mut().filter_map(|it| it.take_unusable_sidecar(may_have_mesh)));
+        written.retain_mut(|definition| definition.settle(findings));
+        findings.errors.extend(contradictions(&written));
         let mut services = Vec::new();
         let mut checks = Vec::new();
         let mut watches = Vec::new();
@@ -53,8 +53,8 @@ impl Definitions {
             let taken = definition.check().and_then(|()| {
                 match definition.kind {
                     DefinitionKind::Service => {
-                        let service = definition.service()?;
-                        findings.warnings.extend(service.unserved_keys().iter().map(|key| definition.unserved(key)));
+                        let service = definition.service(may_have_mesh)?;
+                        findings.errors.extend(service.unserved_keys().iter().map(|key| definition.unserved(key)));
                         services.push(service);
                     }
                     DefinitionKind::Check => checks.push(definition.check_of_its_own()?),
@@ -144,15 +144,19 @@ impl Definitions {
 
 impl Definition {
     /// Fixes minor errors whose intent is clear, with a warning. Returns whether to keep the definition.
-    fn settle(&mut self, warnings: &mut Vec<Finding>) -> bool {
+    fn settle(&mut self, Findings { errors, warnings, .. }: &mut Findings) -> bool {
         if let Some(key) = self.key_of_the_server() {
-            const WITHOUT: &str = "the server registers its own service \"consul\", so this definition is ignored";
-            warnings.push(self.finding(key, WITHOUT));
+            const PROBLEM: &str = "servers register the service \"consul\" themselves";
+            if self.values.members.iter().all(|member| ["id", "name"].contains(&&*member.key)) {
+                warnings.push(self.finding(key, format_args!("{PROBLEM}, so this definition adds nothing")));
+            } else {
+                errors.push(self.finding(key, format_args!("{PROBLEM}; use a different id")));
+            }
             return false;
         }
         warnings.extend(self.name_by_id());
         warnings.extend(self.take_unreachable_address());
-        self.take_unknown_statuses(warnings);
+        self.take_unknown_statuses(errors);
         if self.kind == DefinitionKind::Watch && self.asks("handler") {
             warnings.push(self.finding("handler", "it is deprecated; use \"args\""));
         }
@@ -192,8 +196,8 @@ impl Definition {
         Some(warning)
     }
 
-    /// Removes first statuses of checks that mean nothing.
-    fn take_unknown_statuses(&mut self, warnings: &mut Vec<Finding>) {
+    /// Refuses first statuses of checks that mean nothing, and removes them. Capitals don't matter.
+    fn take_unknown_statuses(&mut self, errors: &mut Vec<Finding>) {
         let file = self.file.clone();
         for check in self.check_values() {
             check.members.retain_mut(|member| {
@@ -201,10 +205,8 @@ impl Definition {
                 *status = status.trim().to_ascii_lowercase();
                 let is_known = status.is_empty() || CheckStatus::from_word(status).is_some();
                 if !is_known {
-                    let problem = format_args!(
-                        "\"status\": {status:?} is none of passing, warning and critical, so the check starts as critical"
-                    );
-                    warnings.push(Finding::at(&file, member.line, problem));
+                    let problem = format_args!("\"status\": {status:?} is none of passing, warning and critical");
+                    errors.push(Finding::at(&file, member.line, problem));
                 }
                 is_known
             });
@@ -234,16 +236,24 @@ impl Definition {
         }
     }
 
-    fn service(&self) -> Result<ServiceDefinition, Finding> {
+    fn service(&self, may_have_mesh: bool) -> Result<ServiceDefinition, Finding> {
+        const SIDECAR: &str = "connect.sidecar_service";
+        if self.has(SIDECAR) && !may_have_mesh {
+            return Err(self.finding(SIDECAR, "it needs connect { enabled = true }"));
+        }
         if let Some(key) = ["address", "port"].into_iter().find(|key| self.asks(key))
             && self.asks("socket_path")
         {
             return Err(self.finding("socket_path", format_args!("not together with {key:?}: a service has one place")));
         }
+        if let Some(finding) = self.own_token_of_check() {
+            return Err(finding);
+        }
         service_of(&self.json()).map_err(|problem| self.blame(&problem))
     }
 
     fn unserved(&self, key: &str) -> Finding {
+        const UNSERVED: &str = "Quorate does not configure Envoy for that";
         match key.rsplit_once('.') {
             // A key in a list of blocks has no single line.
             Some((list, last)) if !self.has(key) => self.finding(list, format_args!("{last}: {UNSERVED}")),
@@ -254,26 +264,6 @@ impl Definition {
     fn check_of_its_own(&self) -> Result<CheckDefinition, Finding> {
         let check = check_from_file(&self.json()).map_err(|error| self.blame(&error.to_string()))?;
         check.try_into().map_err(|error: quorate_agent::DefinitionError| self.blame(&error.0))
-    }
-
-    /// Removes a sidecar that can't be registered. That is no error, because earlier releases ignored all sidecars.
-    fn take_unusable_sidecar(&mut self, may_have_mesh: bool) -> Option<Finding> {
-        const SIDECAR: &str = "connect.sidecar_service";
-        if !self.has(SIDECAR) {
-            return None;
-        }
-        let problem = match may_have_mesh {
-            true => service_of(&self.json()).err()?,
-            false => "it needs connect { enabled = true }".to_owned(),
-        };
-        // Of a list of problems, the first.
-        let problem = problem.split("\n\t* ").nth(1).unwrap_or(&problem).trim_end();
-        let warning = self.finding(SIDECAR, format_args!("the service is registered without a proxy: {problem}"));
-        let connect = self.values.members.iter_mut().find(|member| member.key == "connect")?;
-        if let Tree::Object(connect) = &mut connect.value.kind {
-            connect.members.retain(|member| member.key != "sidecar_service");
-        }
-        Some(warning)
     }
 
     /// What has to hold for any agent.
@@ -308,7 +298,30 @@ impl Definition {
             (false, ..) if self.values.get("http_handler_config").is_none() => {
                 Err(self.finding("handler_type", "it has no \"http_handler_config\""))
             }
+            (true, ..) if self.has("http_handler_config") => {
+                Err(self.finding("http_handler_config", "it needs \"handler_type\" = \"http\""))
+            }
+            (false, ..) if self.asks("args") || self.asks("handler") => {
+                Err(self.finding("handler_type", "an HTTP handler runs no command; remove \"args\" and \"handler\""))
+            }
             _ => Ok(()),
         }
     }
+}
+
+/// An error for each service or check that would replace a different one with its id.
+fn contradictions(written: &[Definition]) -> Vec<Finding> {
+    let mut seen = HashMap::new();
+    let mut errors = Vec::new();
+    for definition in written.iter().filter(|definition| definition.kind != DefinitionKind::Watch) {
+        let key = if definition.asks("id") { "id" } else { "name" };
+        let Some(id) = definition.text(key) else { continue };
+        let kind = definition.kind.name();
+        if let Some(earlier) = seen.insert((kind, id), definition).filter(|it| it.json() != definition.json()) {
+            let place = format!("{}:{}", earlier.file.display(), earlier.line);
+            let problem = format_args!("the {kind} at {place} has the id {id:?} too; give each an \"id\" of its own");
+            errors.push(definition.finding(key, problem));
+        }
+    }
+    errors
 }

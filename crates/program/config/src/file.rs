@@ -1,8 +1,11 @@
 //! Configuration files in HCL and JSON, and directories of them.
 //!
 //! Both languages are read to one tree of values with lines; after that nothing tells them apart ([`layer`]).
-//! Directories are read one level deep, by file name. A file whose name ends in neither `.json` nor `.hcl` is skipped
-//! with a warning, unless `-config-format` says what it is.
+//! A file that is named is always read. Directories are read one level deep, by file name. There, a file whose name
+//! ends in neither `.json` nor `.hcl` is skipped or [refused](stray), unless `-config-format` says what it is.
+
+mod repeats;
+mod stray;
 
 use std::path::{Path, PathBuf};
 
@@ -34,13 +37,14 @@ impl Format {
         }
     }
 
-    /// The format of a file; `None` if it can't be determined.
-    pub(super) fn of(self, path: &Path) -> Option<Self> {
-        match (self, path.extension().and_then(|extension| extension.to_str())) {
-            (Self::ByName, Some("json")) => Some(Self::Json),
-            (Self::ByName, Some("hcl")) => Some(Self::Hcl),
-            (Self::ByName, _) => None,
-            (given, _) => Some(given),
+    /// The format of a file in a directory; `None` if it can't be determined.
+    fn of(self, path: &Path) -> Option<Self> {
+        let has_extension = |wanted| path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case(wanted));
+        match self {
+            Self::ByName if has_extension("json") => Some(Self::Json),
+            Self::ByName if has_extension("hcl") => Some(Self::Hcl),
+            Self::ByName => None,
+            given => Some(given),
         }
     }
 }
@@ -52,50 +56,53 @@ pub(super) fn read_path(path: &Path, format: Format, findings: &mut Findings) ->
 
 /// Reads a file, or all files in a directory, and returns the raw values of each file that can be read.
 pub(super) fn read_values(path: &Path, format: Format, findings: &mut Findings) -> Vec<(PathBuf, quorate_hcl::Object)> {
-    let files = match files_of(path) {
+    let files = match files_of(path, format) {
         Ok(files) => files,
         Err(error) => {
             findings.add_unreadable(unreadable(path, &error));
             return Vec::new();
         }
     };
-    files.into_iter().filter_map(|file| read_file(&file, format, findings).map(|values| (file, values))).collect()
+    let mut read = Vec::new();
+    for (file, format) in files {
+        match format {
+            Some(format) => read.extend(read_file(&file, format, findings).map(|values| (file, values))),
+            None => stray::report(&file, findings),
+        }
+    }
+    read
 }
 
-/// The path itself, or the files of the directory that it is.
-pub(super) fn files_of(path: &Path) -> std::io::Result<Vec<PathBuf>> {
+/// The path itself, or the files of the directory that it is. Those that are read have a format.
+pub(super) fn files_of(path: &Path, format: Format) -> std::io::Result<Vec<(PathBuf, Option<Format>)>> {
     if !std::fs::metadata(path)?.is_dir() {
-        return Ok(vec![path.to_owned()]);
+        // HCL includes JSON.
+        return Ok(vec![(path.to_owned(), format.of(path).or(Some(Format::Hcl)))]);
     }
     let mut files = std::fs::read_dir(path)?.map(|file| Ok(file?.path())).collect::<std::io::Result<Vec<_>>>()?;
     files.sort();
-    files.retain(|file| !file.is_dir());
-    Ok(files)
+    Ok(files.iter().filter(|file| !file.is_dir()).map(|file| (file.clone(), format.of(file))).collect())
 }
 
 fn unreadable(path: &Path, error: &std::io::Error) -> Finding {
     Finding::of_file(path, 0, format!("{}: {error}", path.display()))
 }
 
-/// What a file says; nothing if it is skipped or can't be read.
+/// What a file says; nothing if it is empty or can't be read.
 fn read_file(path: &Path, format: Format, findings: &mut Findings) -> Option<quorate_hcl::Object> {
-    let Some(format) = format.of(path) else {
-        let text = format!("{}: skipped, because its name ends in neither .hcl nor .json", path.display());
-        findings.warnings.push(Finding::new(text));
-        return None;
-    };
     let text = text(path).map_err(|error| findings.add_unreadable(error)).ok()?;
     if format == Format::Json && text.trim().is_empty() {
         // A template with nothing to say leaves such a file, but so does a full disk.
-        findings.warnings.push(Finding::new(format!("{}: skipped, because it is empty", path.display())));
+        findings.warnings.push(Finding::new(format!("{}: it is empty", path.display())));
         return None;
     }
-    values(path, format, &text).map_err(|error| findings.add_unreadable(error)).ok()
+    values(path, format, &text, findings)
 }
 
 /// The values of a JSON file that is not in our own terms.
-pub(super) fn read_json(path: &Path) -> Result<quorate_hcl::Object, Finding> {
-    quorate_hcl::parse_json(&text(path)?).map_err(|error| malformed(path, &error))
+pub(super) fn read_json(path: &Path, findings: &mut Findings) -> Option<quorate_hcl::Object> {
+    let text = text(path).map_err(|error| findings.add_unreadable(error)).ok()?;
+    values(path, Format::Json, &text, findings)
 }
 
 fn malformed(path: &Path, error: &quorate_hcl::Error) -> Finding {
@@ -113,15 +120,17 @@ fn text(path: &Path) -> Result<String, Finding> {
     })
 }
 
-/// What a text of a file says.
-pub(super) fn parse(path: &Path, format: Format, text: &str) -> Result<Layer, Finding> {
-    Ok(layer::of(path, values(path, format, text)?))
+/// What a text in HCL or JSON says. Messages call it `path`.
+pub(super) fn parse(path: &Path, text: &str, findings: &mut Findings) -> Option<Layer> {
+    Some(layer::of(path, values(path, Format::Hcl, text, findings)?))
 }
 
-fn values(path: &Path, format: Format, text: &str) -> Result<quorate_hcl::Object, Finding> {
+fn values(path: &Path, format: Format, text: &str, findings: &mut Findings) -> Option<quorate_hcl::Object> {
     let values = match format {
         Format::Json => quorate_hcl::parse_json(text),
         Format::Hcl | Format::ByName => quorate_hcl::parse_hcl(text),
     };
-    values.map_err(|error| malformed(path, &error))
+    let values = values.map_err(|error| findings.add_unreadable(malformed(path, &error))).ok()?;
+    repeats::report(path, text, findings);
+    Some(values)
 }

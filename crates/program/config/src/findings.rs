@@ -3,8 +3,7 @@
 //! Each finding is one line that begins with its location. All of them are reported together, so that a configuration
 //! can be repaired without starting the agent once per error.
 //!
-//! A configuration is refused only if the agent would be insecure, lose data, or clearly not do what was meant.
-//! Everything else is a warning.
+//! A setting does what it says, or is an error. A warning is only for what changes neither safety nor results.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -44,10 +43,6 @@ impl Finding {
     /// A finding about an entry.
     pub(super) fn of(entry: &Entry, problem: impl std::fmt::Display) -> Self {
         Self::about(&entry.origin, problem)
-    }
-
-    pub(super) fn followed_by(&self, consequence: &str) -> Self {
-        Self { origin: self.origin.clone(), text: format!("{}; {consequence}", self.text) }
     }
 
     /// Their lines: those without a location first, then by file and line, those about flags last.

@@ -66,6 +66,11 @@ fn may_ask_cloud(entry: &Entry) -> bool {
     entry.key.path == MEMBERS && entry.value.to_string().contains(['=', '{'])
 }
 
+/// Whether the servers have yet to send the file. The configuration is read again when they have.
+pub(super) fn is_awaited(merged: &Merged) -> bool {
+    path(merged).is_some_and(|path| !path.exists())
+}
+
 /// Whether an entry comes from the file.
 pub(super) fn is_source(merged: &Merged, entry: &Entry) -> bool {
     matches!(&entry.origin, Origin::File(origin, ..) if path(merged).is_some_and(|path| path == **origin))

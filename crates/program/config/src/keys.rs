@@ -1,8 +1,8 @@
 //! The keys of the configuration: all that Consul 1.13 knows, those that the documentation of other releases names, and
 //! a few of our own.
 //!
-//! A key that is served ends up in [`Settings`](super::Settings). One that is not causes a warning, unless nothing is
-//! lost. It keeps the agent from starting only where it asks for protection and the agent would be open without it.
+//! A key that is served ends up in [`Settings`](super::Settings). Any other keeps the agent from starting, unless its
+//! value is what the agent does anyway, or the table says why it changes neither safety nor results.
 
 mod access;
 mod cluster;
@@ -14,7 +14,7 @@ mod reload;
 mod telemetry;
 mod tls;
 
-use self::Treatment::{NoEffect, NoEffectIf, Served, WarnedThat};
+use self::Treatment::{NoEffect, NoEffectIf, Refused, RefusedUnless, Served, WarnedThat};
 pub use self::reload::{RELOADED, is_for_bootstrap, is_own_certificate, is_reloaded, needs_manual_reload};
 use super::blocks;
 use super::kind::Kind::{self, AnyObject, Block, Blocks, Bool, Duration, Float, Int, List, Text, TextMap};
@@ -35,25 +35,26 @@ pub struct Key {
 pub enum Treatment {
     /// It does what it says.
     Served,
-    /// It has no effect, and a warning says so and why.
+    /// It changes neither safety nor results, for this reason. A warning says so.
     WarnedThat(&'static str),
-    /// It makes no difference here.
-    NoEffect,
-    /// This JSON value matches what the agent does anyway. Any other value causes a warning with the given message.
+    /// The same without a warning, because so many files have it.
+    NoEffect(&'static str),
+    /// This JSON value is what the agent does anyway. Any other is like [`WarnedThat`](Self::WarnedThat).
     NoEffectIf(&'static str, &'static str),
     /// An old name of this key.
     Renamed(&'static str),
     /// The agent does not start unless the value is false, empty or none; the sentence says why.
     Refused(&'static str),
+    /// The agent does not start unless the value is this JSON or an empty string; the sentence says why.
+    RefusedUnless(&'static str, &'static str),
 }
 
-/// Reasons that several keys have in common for having no effect.
-const ENTERPRISE: &str = "only Consul Enterprise has it";
-const GRPC: &str = "gRPC is used only for xDS, and its connections are checked every 30 s";
-const MESH: &str = "Quorate does not serve this part of the mesh";
+/// Reasons that several keys have in common.
 const CACHE_RATE: &str = "cached answers follow each change, without a rate limit";
-const OTHER_FAMILY: &str = "the node has one address: advertise_addr";
-const PEERING: &str = "Quorate does not peer clusters";
+const INTERNAL: &str = "it is internal to Consul, which ignores it in files too";
+const CURRENT: &str = "cached answers follow each change, so they are as current as any";
+const STREAMING: &str = "it only chooses how changes travel; the answers are the same";
+const UPDATE_CHECK: &str = "the agent never asks for updates";
 
 /// The one key with a dot in its name. Elsewhere a dot separates group and key.
 pub(super) const WITH_DOT: &str = "disable_compat_1.9";
@@ -104,52 +105,51 @@ static KEYS: &[Key] = &[
     key("addresses.dns", Text, Served),
     key("addresses.grpc", Text, Served),
     key("advertise_addr", Text, Served),
-    key("advertise_addr_ipv4", Text, WarnedThat(OTHER_FAMILY)),
-    key("advertise_addr_ipv6", Text, WarnedThat(OTHER_FAMILY)),
+    key("advertise_addr_ipv4", Text, Served),
+    key("advertise_addr_ipv6", Text, Served),
     key("advertise_addr_wan", Text, Served),
     key("advertise_addr_wan_ipv4", Text, Served),
     key("advertise_addr_wan_ipv6", Text, Served),
-    key("ae_interval", Duration, WarnedThat("the catalog is compared every one to two minutes")),
+    key("ae_interval", Duration, WarnedThat(INTERNAL)),
     key("alt_domain", Text, Served),
     key("auto_reload_config", Bool, Served),
     key("bind_addr", Text, Served),
-    key("build_date", Text, NoEffect),
+    key("build_date", Text, NoEffect(INTERNAL)),
     key("cache.entry_fetch_max_burst", Int, WarnedThat(CACHE_RATE)),
     key("cache.entry_fetch_rate", Float, WarnedThat(CACHE_RATE)),
     key("check", Block(&blocks::CHECK), Served),
-    key(
-        "check_deregister_interval_min",
-        Duration,
-        WarnedThat("deregister_critical_service_after is at least one minute"),
-    ),
+    key("check_deregister_interval_min", Duration, WarnedThat(INTERNAL)),
     key("check_output_max_size", Int, Served),
-    key(
-        "check_reap_interval",
-        Duration,
-        WarnedThat("critical services are deregistered when their time is up, not in sweeps"),
-    ),
+    key("check_reap_interval", Duration, WarnedThat(INTERNAL)),
     key("check_update_interval", Duration, Served),
     key("checks", Blocks(&blocks::CHECK), Served),
     key("client_addr", Text, Served),
     key("data_dir", Text, Served),
     key("datacenter", Text, Served),
     key("default_query_time", Duration, Served),
-    key("disable_anonymous_signature", Bool, NoEffect),
-    key("disable_host_node_id", Bool, Served),
-    key("disable_http_unprintable_char_filter", Bool, WarnedThat("paths with control characters are always refused")),
-    key("disable_update_check", Bool, NoEffect),
+    key("disable_anonymous_signature", Bool, NoEffect(UPDATE_CHECK)),
+    key(
+        "disable_host_node_id",
+        Bool,
+        RefusedUnless(
+            "true",
+            "a node's id is random, so that a server that lost its data can't pass for its old self; remove this key, and set node_id if you need a fixed id",
+        ),
+    ),
+    key("disable_http_unprintable_char_filter", Bool, Refused("paths with control characters are always refused")),
+    key("disable_update_check", Bool, NoEffect(UPDATE_CHECK)),
     key("discard_check_output", Bool, Served),
     key("discovery_max_stale", Duration, Served),
     key("dns_config.a_record_limit", Int, Served),
     key("dns_config.allow_stale", Bool, Served),
-    key("dns_config.cache_max_age", Duration, WarnedThat("dns_config.max_stale limits the age of all answers")),
+    key("dns_config.cache_max_age", Duration, WarnedThat(CURRENT)),
     key("dns_config.disable_compression", Bool, Served),
     key("dns_config.enable_additional_node_meta_txt", Bool, Served),
     key("dns_config.enable_truncate", Bool, Served),
     key("dns_config.max_stale", Duration, Served),
     key("dns_config.node_ttl", Duration, Served),
     key("dns_config.only_passing", Bool, Served),
-    key("dns_config.prefer_namespace", Bool, WarnedThat(ENTERPRISE)),
+    key("dns_config.prefer_namespace", Bool, Refused("there are no namespaces")),
     key("dns_config.recursor_strategy", Text, Served),
     key("dns_config.recursor_timeout", Duration, Served),
     key("dns_config.service_ttl", TextMap, Served),
@@ -158,11 +158,11 @@ static KEYS: &[Key] = &[
     key("dns_config.soa.refresh", Int, Served),
     key("dns_config.soa.retry", Int, Served),
     key("dns_config.udp_answer_limit", Int, Served),
-    key("dns_config.use_cache", Bool, NoEffect),
+    key("dns_config.use_cache", Bool, NoEffect(CURRENT)),
     key("domain", Text, Served),
-    key("enable_agent_tls_for_checks", Bool, NoEffectIf("false", "checks present no certificate")),
+    key("enable_agent_tls_for_checks", Bool, Served),
     key("enable_central_service_config", Bool, Served),
-    key("enable_debug", Bool, NoEffectIf("false", "there are no debug routes")),
+    key("enable_debug", Bool, NoEffectIf("false", "it only opens Go's profiler, which Quorate does not have")),
     key("enable_local_script_checks", Bool, Served),
     key("enable_script_checks", Bool, Served),
     key("limits.http_max_conns_per_client", Int, Served),
@@ -180,24 +180,24 @@ static KEYS: &[Key] = &[
     key("ports.grpc", Int, Served),
     key("ports.http", Int, Served),
     key("ports.https", Int, Served),
-    key("ports.proxy_max_port", Int, WarnedThat(MESH)),
-    key("ports.proxy_min_port", Int, WarnedThat(MESH)),
+    key("ports.proxy_max_port", Int, WarnedThat("it is for managed proxies, which Consul dropped too")),
+    key("ports.proxy_min_port", Int, WarnedThat("it is for managed proxies, which Consul dropped too")),
     key("ports.sidecar_max_port", Int, Served),
     key("ports.sidecar_min_port", Int, Served),
     key("primary_datacenter", Text, Served),
     key("recursors", List, Served),
-    key("revision", Text, NoEffect),
-    key("rpc.enable_streaming", Bool, NoEffect),
+    key("revision", Text, NoEffect(INTERNAL)),
+    key("rpc.enable_streaming", Bool, NoEffect(STREAMING)),
     key("service", Block(&blocks::SERVICE), Served),
     key("services", Blocks(&blocks::SERVICE), Served),
     key("session_ttl_min", Duration, Served),
-    key("snapshot_agent", AnyObject, NoEffect),
-    key("tagged_addresses", TextMap, WarnedThat("the node has the addresses that are advertised")),
+    key("snapshot_agent", AnyObject, NoEffect("it is for the command snapshot agent")),
+    key("tagged_addresses", TextMap, Served),
     key("translate_wan_addrs", Bool, Served),
-    key("use_streaming_backend", Bool, NoEffect),
-    key("version", Text, NoEffect),
-    key("version_metadata", Text, NoEffect),
-    key("version_prerelease", Text, NoEffect),
+    key("use_streaming_backend", Bool, NoEffect(STREAMING)),
+    key("version", Text, NoEffect(INTERNAL)),
+    key("version_metadata", Text, NoEffect(INTERNAL)),
+    key("version_prerelease", Text, NoEffect(INTERNAL)),
     key("watches", Blocks(&blocks::WATCH), Served),
 ];
 
@@ -214,7 +214,7 @@ mod tests {
                 assert_eq!(now.kind, key.kind, "{}", key.path);
             }
             assert!(!is_group(key.path), "{} is a key and a group", key.path);
-            if let NoEffectIf(value, _) = key.treatment {
+            if let NoEffectIf(value, _) | RefusedUnless(value, _) = key.treatment {
                 assert!(quorate_json::from_str::<serde_json::Value>(value).is_ok(), "{}", key.path);
             }
         }

@@ -24,6 +24,7 @@ pub(super) fn of(file: &Path, values: Object) -> Layer {
     let mut reader = Reader { file: Arc::new(file.to_owned()), layer: Layer::default() };
     reader.members("", values);
     reader.rename();
+    reader.refuse_contradictions();
     reader.layer
 }
 
@@ -117,26 +118,40 @@ impl Reader {
             }
             _ => {}
         }
-        let entry = Entry { parts, ..Entry::new(key, quorate_mesh::from_hcl(&value.kind), origin(line)) };
-        self.layer.entries.push(entry);
+        let value = match quorate_mesh::from_hcl(&value.kind) {
+            // One entry without a list around it. Those of several files must add up, as lists do.
+            one @ serde_json::Value::Object(_) if key.path == "config_entries.bootstrap" => vec![one].into(),
+            value => value,
+        };
+        self.layer.entries.push(Entry { parts, ..Entry::new(key, value, origin(line)) });
     }
 
-    /// Maps old key names to the new ones, unless the file also sets the new key.
+    /// Maps old key names to the new ones. Templates leave an old name empty beside the new one.
     fn rename(&mut self) {
-        let entries = std::mem::take(&mut self.layer.entries);
-        let given: Vec<&str> = entries.iter().map(|entry| entry.key.path).collect();
-        for mut entry in entries {
-            if let Treatment::Renamed(now) = entry.key.treatment {
-                match keys::find(now) {
-                    Some(key) if !given.contains(&now) => entry.key = key,
-                    _ => {
-                        let text = format!("this old name is ignored, because the file has its new name, {now:?}, too");
-                        self.layer.findings.warnings.push(Finding::of(&entry, text));
-                        continue;
-                    }
+        let given: Vec<&str> = self.layer.entries.iter().map(|entry| entry.key.path).collect();
+        self.layer.entries.retain_mut(|entry| {
+            let Treatment::Renamed(now) = entry.key.treatment else { return true };
+            entry.key = keys::find(now).unwrap_or(entry.key);
+            entry.value != "" || !given.contains(&now)
+        });
+    }
+
+    /// Refuses a value that would replace a different one: from the key's other name, or from a second block.
+    fn refuse_contradictions(&mut self) {
+        let mut seen: BTreeMap<&str, &Entry> = BTreeMap::new();
+        for entry in &self.layer.entries {
+            let Some(earlier) = seen.insert(entry.key.path, entry) else { continue };
+            let contradicts = match (&earlier.value, &entry.value) {
+                (serde_json::Value::Array(_), serde_json::Value::Array(_)) => false,
+                (serde_json::Value::Object(earlier), serde_json::Value::Object(later)) => {
+                    later.iter().any(|(name, value)| earlier.get(name).is_some_and(|known| known != value))
                 }
+                (earlier, later) => earlier != later,
+            };
+            if let (true, Origin::File(_, line, name)) = (contradicts, &earlier.origin) {
+                let problem = format_args!("{name:?} in line {line} gives the same setting a different value");
+                self.layer.findings.errors.push(Finding::of(entry, problem));
             }
-            self.layer.entries.push(entry);
         }
     }
 

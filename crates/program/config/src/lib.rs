@@ -26,6 +26,8 @@ pub mod keys;
 mod kind;
 mod layer;
 pub mod merge;
+#[cfg(test)]
+mod misspelling;
 pub mod network;
 mod normalize;
 mod orchestrator;
@@ -83,8 +85,8 @@ pub fn definitions_of(path: &Path, skipped: &mut Vec<String>) -> Result<Vec<defi
 /// The configuration files that the sources name at this moment. None is opened.
 pub fn files_of(sources: &Sources) -> Vec<PathBuf> {
     let format = file::Format::from_flag(sources.config_format.as_deref(), &mut Findings::default());
-    let files = sources.config_paths.iter().flat_map(|path| file::files_of(path).unwrap_or_default());
-    files.filter(|file| format.of(file).is_some()).collect()
+    let files = sources.config_paths.iter().flat_map(|path| file::files_of(path, format).unwrap_or_default());
+    files.filter_map(|(file, format)| format.map(|_| file)).collect()
 }
 
 /// Reads the files that the sources name and works out what everything means on this machine.
@@ -105,10 +107,7 @@ pub fn read_for(purpose: Purpose, sources: Sources, machine: &network::Machine) 
     }
     let mut fragments = Vec::new();
     for fragment in &sources.hcl {
-        match file::parse(Path::new("-hcl"), file::Format::Hcl, fragment) {
-            Ok(layer) => fragments.push(layer),
-            Err(error) => findings.add_unreadable(error),
-        }
+        fragments.extend(file::parse(Path::new("-hcl"), fragment, &mut findings));
     }
     let mut definitions = Vec::new();
     for layer in files.iter_mut().chain(&mut fragments) {

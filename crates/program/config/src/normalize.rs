@@ -11,8 +11,13 @@ use super::{Entry, Kind};
 use crate::input::trim;
 
 /// Keys whose values are keywords, in any case.
-const KEYWORDS: &[&str] =
-    &["acl.default_policy", "acl.down_policy", "dns_config.recursor_strategy", "limits.request_limits.mode"];
+const KEYWORDS: &[&str] = &[
+    "acl.default_policy",
+    "acl.down_policy",
+    "default_intention_policy",
+    "dns_config.recursor_strategy",
+    "limits.request_limits.mode",
+];
 
 /// Keys for which an empty string selects the default, and whose readers would otherwise take it literally.
 const DEFAULT_IF_EMPTY: &[&str] = &["addresses.dns", "addresses.http", "addresses.https", "node_name"];

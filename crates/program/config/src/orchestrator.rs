@@ -13,16 +13,22 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use quorate_base::spelling::did_you_mean;
 use serde_json::Value;
 
 use self::table::{Fate, Setting};
 use super::entry::asks;
 use super::findings::{Finding, Findings};
 use super::merge::{self, Merged};
-use super::{Entry, Origin, file, keys, shape, suggestions};
+use super::{Entry, Origin, file, keys, shape};
 
 /// The key that names the file.
 const KEY: &str = "failover.orchestrator_config";
+
+/// The names of all keys.
+pub(super) fn names() -> impl Iterator<Item = &'static str> {
+    table::all().map(|setting| setting.name)
+}
 
 /// Adds what the file says, if there is one.
 pub(super) fn add_to(merged: &mut Merged, findings: &mut Findings) {
@@ -30,11 +36,13 @@ pub(super) fn add_to(merged: &mut Merged, findings: &mut Findings) {
         return;
     };
     let path = Arc::new(PathBuf::from(path));
-    let members = match file::read_json(&path) {
-        Ok(object) => object.members,
-        Err(error) => return findings.add_unreadable(error),
-    };
-    let given: Vec<Given> = members.into_iter().filter_map(|member| Given::of(&path, member, findings)).collect();
+    let Some(object) = file::read_json(&path, findings) else { return };
+    let mut spellings = shape::Given::default();
+    let mut given = Vec::new();
+    for member in object.members.into_iter().filter(|it| !shape::is_comment(&it.key) && !it.key.starts_with('#')) {
+        spellings.add(&path, &member.key, &member, findings);
+        given.extend(Given::of(&path, member, findings));
+    }
     warn_of_those_without_effect(&path, &given, findings);
     let values = translate::Values(given.iter().map(|given| (given.setting.name, &given.value)).collect());
     let entries = given.iter().flat_map(|given| given.entries(&values, findings)).collect();
@@ -63,11 +71,8 @@ impl Given {
         let line = member.line;
         // Go reads names in any case.
         let Some(setting) = table::all().find(|setting| setting.name.eq_ignore_ascii_case(name)) else {
-            if !shape::is_comment(name) && !name.starts_with('#') {
-                let near = suggestions::nearest_of(name, table::all().map(|setting| setting.name));
-                let near = near.map(|near| format!("; did you mean {near:?}?")).unwrap_or_default();
-                findings.warnings.push(Finding::at(path, line, format_args!("unknown key {name:?}{near}")));
-            }
+            let hint = did_you_mean(name, names());
+            findings.errors.push(Finding::at(path, line, format_args!("unknown key {name:?}{hint}")));
             return None;
         };
         let value =
@@ -89,7 +94,9 @@ impl Given {
             }
             Fate::Refused(why) if asks(&self.value) => Err(why.to_owned()),
             Fate::RefusedIfOff(why) if !asks(&self.value) => Err(why.to_owned()),
-            Fate::Refused(_) | Fate::RefusedIfOff(_) | Fate::NoEffect(_) | Fate::NoEffectUnless(..) => Ok(Vec::new()),
+            Fate::RefusedUnless(usual, why) if self.value != usual => Err(why.to_owned()),
+            Fate::Refused(_) | Fate::RefusedIfOff(_) | Fate::RefusedUnless(..) => Ok(Vec::new()),
+            Fate::NoEffect(_) | Fate::NoEffectUnless(..) => Ok(Vec::new()),
         };
         let translated = translated.unwrap_or_else(|problem| {
             findings.errors.push(Finding::about(&self.origin, problem));

@@ -36,9 +36,10 @@ mod peers;
 mod process;
 mod resolver;
 mod role;
+mod self_signed;
 mod sidecars;
+mod switches;
 mod tls;
-mod tolerated;
 mod ui;
 mod unserved;
 
@@ -60,6 +61,7 @@ pub use self::peers::PeerSettings;
 pub use self::process::level_by_name;
 pub use self::process::{LogFileSettings, LogSettings, ProcessSettings, SyslogFacility, TelemetrySettings};
 use self::resolver::Resolver;
+pub use self::self_signed::SelfSigned;
 pub use self::ui::UiSettings;
 
 /// What an agent goes by.
@@ -67,6 +69,8 @@ pub use self::ui::UiSettings;
 pub struct Settings {
     /// Where the data is.
     pub mode: Mode,
+    /// Whether the agent runs with `-dev`.
+    pub is_dev: bool,
     /// The agent's role in the cluster, and how it finds other members.
     pub cluster: ClusterSettings,
     /// Who may do what.
@@ -110,6 +114,8 @@ pub struct Settings {
     pub entries: EntrySettings,
     /// How the agent's checks are run and reported.
     pub checks: CheckSettings,
+    /// Whether checks use the agent's CAs and certificate; not by default.
+    pub check_tls: Option<CheckTlsSettings>,
     /// How proxies are registered.
     pub sidecars: quorate_agent::MeshSettings,
     /// What is logged.
@@ -118,6 +124,8 @@ pub struct Settings {
     pub http: HttpSettings,
     /// Where Envoy and gRPC programs get their configuration.
     pub grpc: GrpcSettings,
+    /// The certificate that the agent must create, because a TLS port has none.
+    pub self_signed: Option<SelfSigned>,
     /// The web UI.
     pub ui: UiSettings,
     /// How the process behaves on its machine.
@@ -135,10 +143,17 @@ pub struct Settings {
 /// Where the data is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// In memory, for development: gone with the process.
+    /// In memory, with `-dev` and no data directory: gone with the process.
     Dev,
     /// In a directory.
     Disk(PathBuf),
+}
+
+/// How checks use the agent's TLS settings.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CheckTlsSettings {
+    /// The name that a target's certificate must have, unless the check names one; by default its host.
+    pub server_name: Option<String>,
 }
 
 /// What the node is called.
@@ -163,8 +178,8 @@ pub struct Addresses {
     pub advertise: IpAddr,
     /// The address that is advertised to other datacenters.
     pub advertise_wan: IpAddr,
-    /// The addresses advertised to other datacenters, by IP family. The last of each family counts.
-    wan_by_family: Vec<IpAddr>,
+    /// All advertised addresses by purpose.
+    tagged: BTreeMap<String, String>,
     /// Where HTTP is served; nowhere if the port is disabled.
     pub http: Vec<SocketAddr>,
 }
@@ -172,14 +187,7 @@ pub struct Addresses {
 impl Addresses {
     /// The advertised address by purpose, as the node's registration carries it.
     pub fn tagged(&self) -> BTreeMap<String, String> {
-        let of_family = |network, ip: &IpAddr| (format!("{network}_ipv{}", if ip.is_ipv4() { 4 } else { 6 }), *ip);
-        let main = [
-            ("lan".to_owned(), self.advertise),
-            ("wan".to_owned(), self.advertise_wan),
-            of_family("lan", &self.advertise),
-        ];
-        let all = main.into_iter().chain(self.wan_by_family.iter().map(|ip| of_family("wan", ip)));
-        all.map(|(purpose, ip)| (purpose, ip.to_string())).collect()
+        self.tagged.clone()
     }
 }
 
@@ -207,6 +215,7 @@ pub(super) fn resolve(
     let resolver = Resolver::new(merged, is_dev, findings);
     resolver.check_durations();
     resolver.treat_unserved();
+    resolver.check_switches();
     let datacenter = resolver.datacenter();
     let acl = resolver.acl();
     let node = resolver.node(machine);
@@ -232,8 +241,12 @@ pub(super) fn resolve(
     let federation = resolver.federation(&addresses);
     let connect = resolver.connect();
     let coordinates = resolver.coordinates();
-    let (failover, lease) = resolver.failover(http.tls.as_ref());
+    let (failover, lease) = resolver.failover(http.tls.as_ref().filter(|_| resolver.has_certificate("tls.https")));
     let entries = resolver.entries(cluster.is_server, connect.is_enabled);
+    let sidecars = resolver.sidecars();
+    let grpc = resolver.grpc();
+    let check_tls = resolver.check_tls();
+    let self_signed = resolver.self_signed();
     let is_clean = resolver.is_clean();
     resolver.check_listeners(&addresses, &http, &dns, failover.as_ref());
     resolver.check_definitions(&definitions, &checks, purpose);
@@ -243,6 +256,7 @@ pub(super) fn resolve(
     let mode = resolver.mode();
     Ok(Settings {
         mode,
+        is_dev,
         cluster,
         acl,
         gossip,
@@ -263,10 +277,12 @@ pub(super) fn resolve(
         dns,
         entries,
         checks,
-        sidecars: resolver.sidecars(),
+        check_tls,
+        sidecars,
         log,
         http,
-        grpc: resolver.grpc(),
+        grpc,
+        self_signed,
         ui,
         process,
         failover,
@@ -320,8 +336,46 @@ impl Resolver<'_> {
         let nodes = SocketAddr::new(bind, self.node_port("ports.server", 8300));
         let gossip = SocketAddr::new(self.ip("serf_lan").unwrap_or(bind), self.node_port("ports.serf_lan", 8301));
         let (http, sockets) = self.http();
-        let (advertise_wan, wan_by_family) = self.wan_addresses(advertise);
-        (Addresses { nodes, gossip, advertise, advertise_wan, wan_by_family, http }, sockets)
+        let advertise_wan = self.advertised("advertise_addr_wan", |_| true).unwrap_or(advertise);
+        let tagged = self.tagged_addresses(advertise, advertise_wan);
+        (Addresses { nodes, gossip, advertise, advertise_wan, tagged, http }, sockets)
+    }
+
+    /// The address that a key advertises, if it is of the right family.
+    fn advertised(&self, path: &str, fits: fn(&IpAddr) -> bool) -> Option<IpAddr> {
+        self.ip(path).filter(|address| {
+            let is_usable = fits(address) && !address.is_unspecified();
+            if !is_usable {
+                self.report(path, "nobody can reach that address, or it is of the wrong family");
+            }
+            is_usable
+        })
+    }
+
+    fn tagged_addresses(&self, lan: IpAddr, wan: IpAddr) -> BTreeMap<String, String> {
+        const PATH: &str = "tagged_addresses";
+        let mut tagged = BTreeMap::new();
+        for (network, key, main) in [("lan", "advertise_addr", lan), ("wan", "advertise_addr_wan", wan)] {
+            tagged.insert(network.to_owned(), main.to_string());
+            let of_v4 = self.advertised(&format!("{key}_ipv4"), IpAddr::is_ipv4);
+            let of_v6 = self.advertised(&format!("{key}_ipv6"), IpAddr::is_ipv6);
+            for ip in [Some(main), of_v4, of_v6].into_iter().flatten() {
+                tagged.insert(format!("{network}_ipv{}", if ip.is_ipv4() { 4 } else { 6 }), ip.to_string());
+            }
+        }
+        for (tag, address) in self.entry(PATH).and_then(|entry| entry.value.as_object()).into_iter().flatten() {
+            let address = address.as_str().unwrap_or_default();
+            let known = tagged.entry(tag.clone()).or_insert_with(|| address.to_owned());
+            if known != address {
+                self.report_in(PATH, tag, format_args!("{tag:?} is {known}; the advertise_addr keys change that"));
+            }
+        }
+        tagged
+    }
+
+    fn check_tls(&self) -> Option<CheckTlsSettings> {
+        let server_name = self.text("server_name").filter(|name| !name.is_empty()).map(str::to_owned);
+        self.is_on("enable_agent_tls_for_checks").then_some(CheckTlsSettings { server_name })
     }
 
     /// A port for other nodes; 0 if it is disabled.

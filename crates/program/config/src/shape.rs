@@ -26,26 +26,23 @@ pub(crate) fn checked(file: &Arc<PathBuf>, path: &str, kind: Kind, value: Value,
 pub(super) struct Given(Vec<(String, usize, String)>);
 
 impl Given {
-    /// Adds a key; `path` is how messages name it. A key that is given twice has its last value, as in Consul, with a
-    /// warning. Two spellings of one key are an error: Consul picks one at random.
-    pub(super) fn add(&mut self, file: &Arc<PathBuf>, path: &str, member: &Member, findings: &mut Findings) {
-        if let Some(line) = member.earlier_line {
-            let problem = format_args!("{path:?} was given in line {line} already; this value replaces that one");
-            findings.warnings.push(Finding::at(file, member.line, problem));
-        }
+    /// Adds a key; `path` is how messages name it. Two spellings of one key are an error: Consul picks one at random.
+    /// Returns whether the key is new.
+    pub(super) fn add(&mut self, file: &Arc<PathBuf>, path: &str, member: &Member, findings: &mut Findings) -> bool {
         let key = member.key.to_ascii_lowercase();
         if let Some((_, line, spelling)) = self.0.iter().find(|(known, ..)| *known == key) {
             let problem = format_args!("{path:?} was given in line {line} already, as {spelling:?}");
             findings.errors.push(Finding::at(file, member.line, problem));
-        } else {
-            self.0.push((key, member.line, member.key.clone()));
+            return false;
         }
+        self.0.push((key, member.line, member.key.clone()));
+        true
     }
 }
 
 /// Keys that people write where their language has no comments.
 pub(super) fn is_comment(key: &str) -> bool {
-    matches!(key, "//" | "_comment")
+    matches!(key, "//" | "#" | "_comment")
 }
 
 struct Checker<'a> {
@@ -111,18 +108,16 @@ impl Checker<'_> {
     fn map(&mut self, path: &str, kind: Kind, mut object: Object) -> Tree {
         for member in &mut object.members {
             let path = format!("{path}.{}", member.key);
-            // The names are the operator's: two spellings are two names.
-            Given::default().add(self.file, &path, member, self.findings);
             let value = std::mem::replace(&mut member.value, Value { line: member.line, kind: Tree::Null });
             member.value = self.value(&path, kind, value);
         }
         Tree::Object(object)
     }
 
-    /// An object with known keys only. A key has precedence over its alias, regardless of order.
+    /// An object with known keys only.
     fn block(&mut self, path: &str, fields: &[Field], object: Object) -> Object {
         let mut given = Given::default();
-        let mut checked: Vec<(bool, Member)> = Vec::new();
+        let mut checked: Vec<Member> = Vec::new();
         for member in object.members.into_iter().filter(|member| !is_comment(&member.key)) {
             let key = member.key.to_ascii_lowercase();
             let Some(field) = fields.iter().find(|field| field.name == key || (field.alias == key && !key.is_empty()))
@@ -132,22 +127,26 @@ impl Checker<'_> {
                 self.report(member.line, format_args!("unknown key {key:?}{suggestion}"));
                 continue;
             };
-            let is_alias = field.name != key;
             let path = format!("{path}.{}", field.name);
-            given.add(self.file, &path, &member, self.findings);
+            let is_new = given.add(self.file, &path, &member, self.findings);
             let mut value = self.value(&path, field.kind, member.value);
             // Templates read tokens from files, line end included.
             if let ("token", Tree::Text(token)) = (field.name, &mut value.kind) {
                 *token = trim(token).to_owned();
             }
             let member = Member { key: field.name.to_owned(), line: member.line, earlier_line: None, value };
-            match checked.iter_mut().find(|(_, known)| known.key == member.key) {
-                Some(known) if known.0 || !is_alias => *known = (is_alias, member),
+            let json = |member: &Member| quorate_mesh::from_hcl(&member.value.kind);
+            match checked.iter().find(|known| known.key == member.key) {
+                None => checked.push(member),
+                // Both its name and its alias are given. Two spellings of one of them are reported already.
+                Some(known) if is_new && json(known) != json(&member) => {
+                    let earlier = known.line;
+                    self.report(member.line, format_args!("{path:?} has a different value in line {earlier}"));
+                }
                 Some(_) => {}
-                None => checked.push((is_alias, member)),
             }
         }
-        Object { members: checked.into_iter().map(|(_, member)| member).collect() }
+        Object { members: checked }
     }
 
     /// Records an error, and returns a placeholder for the value.

@@ -145,7 +145,7 @@ fn connection(reader: &mut Reader<'_>) -> Connection {
 
 fn login(reader: &mut Reader<'_>, meta: BTreeMap<String, String>) -> Option<Login> {
     let Some(auth_method) = reader.text("login.auth_method") else {
-        reader.warn_of_block("login.", "it has no effect without an auth method");
+        reader.refuse_block("login.", "it needs an auth method");
         return None;
     };
     let bearer_token = reader.text("login.bearer_token");
@@ -165,5 +165,32 @@ fn log(reader: &mut Reader<'_>) -> LogSettings {
         file: None,
         audit: Vec::new(),
         syslog: facility.or(SyslogFacility::by_name("LOCAL0")).filter(|_| reader.switch("log.enable_syslog")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read_flags(flags: &[(&str, &str)]) -> Result<Settings, ConfigError> {
+        let key = |name: &str| KEYS.iter().find(|key| key.flag == name).unwrap();
+        let flags = flags.iter().map(|(name, value)| (key(name), Secret::from((*value).to_owned()))).collect();
+        read(Sources { flags, ..Sources::default() })
+    }
+
+    #[test]
+    fn a_setting_without_its_bucket_or_method_is_refused() {
+        for (flags, error) in [
+            (&[("local-path", "/a"), ("aws-s3-enable-kms", "true")][..], "-aws-s3-enable-kms: it needs a bucket"),
+            (&[("login-bearer-token", "a")], "-login-bearer-token: it needs an auth method"),
+            (&[("local-path", "/a"), ("gcs-bucket", "a")], "-local-path: nothing is saved there beside a bucket"),
+        ] {
+            let refusal = read_flags(flags).unwrap_err().to_string();
+            assert!(refusal.starts_with(error), "{refusal}");
+        }
+        // As in Consul's sample file.
+        assert!(
+            read_flags(&[("local-path", "."), ("aws-s3-key-prefix", "consul-snapshot"), ("gcs-bucket", "a")]).is_ok()
+        );
     }
 }

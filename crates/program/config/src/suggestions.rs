@@ -1,10 +1,10 @@
 //! What may have been meant by an unknown key.
 
+use quorate_base::spelling::did_you_mean;
+pub use quorate_base::spelling::nearest as nearest_of;
+
 use super::keys;
 use super::kind::Field;
-
-/// How far a known key may be from a mistyped one to be suggested: a third of its letters.
-const SUGGESTION_DISTANCE_DIVISOR: usize = 3;
 
 /// Keys of earlier releases of Consul and of Consul Enterprise that have no equivalent, and what to do about each. They
 /// are looked for in blocks, too.
@@ -33,28 +33,18 @@ pub(super) fn at_top(path: &str) -> String {
         return "; in a file it belongs in service { }".to_owned();
     }
     let groups = keys::all().filter_map(|key| key.path.rsplit_once('.').map(|(group, _)| group));
-    did_you_mean(nearest_of(&lower, keys::all().map(|key| key.path).chain(groups)).map(str::to_owned))
+    did_you_mean(path, keys::all().map(|key| key.path).chain(groups))
 }
 
 /// The end of a message about an unknown key in a block; empty if no known key is similar.
 pub(super) fn in_block(block: &str, fields: &[Field], key: &str) -> String {
     let lower = key.to_ascii_lowercase();
     let near = || nearest_of(&lower, fields.iter().map(|field| field.name));
-    known_elsewhere(&lower).unwrap_or_else(|| did_you_mean(near().map(|near| format!("{block}.{near}"))))
+    known_elsewhere(&lower).or_else(|| Some(format!("; did you mean \"{block}.{}\"?", near()?))).unwrap_or_default()
 }
 
 fn known_elsewhere(path: &str) -> Option<String> {
     KNOWN_ELSEWHERE.iter().find(|(known, _)| *known == path).map(|(_, hint)| format!("; {hint}"))
-}
-
-fn did_you_mean(near: Option<String>) -> String {
-    near.map(|near| format!("; did you mean {near:?}?")).unwrap_or_default()
-}
-
-/// The known name closest to an unknown one, if it is close enough to suggest a typo.
-pub fn nearest_of<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let near = known.map(|known| (strsim::damerau_levenshtein(name, known), known));
-    near.min().filter(|(distance, known)| distance * SUGGESTION_DISTANCE_DIVISOR <= known.len()).map(|(_, known)| known)
 }
 
 #[cfg(test)]

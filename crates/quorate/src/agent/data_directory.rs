@@ -10,12 +10,12 @@ use nix::unistd::{Uid, setgid, setuid};
 use quorate_base::Host;
 use quorate_base::disk::make_private;
 use quorate_config::Settings;
-use quorate_config::settings::Mode;
+use quorate_config::settings::{Mode, SelfSigned};
 
 use quorate_config::introduced;
 
 /// Everything that an agent keeps in its data directory.
-const OWN_NAMES: [&str; 11] = [
+const OWN_NAMES: [&str; 12] = [
     "acl-tokens.json",
     "adopted",
     "agent",
@@ -27,6 +27,7 @@ const OWN_NAMES: [&str; 11] = [
     "last-seen",
     "node-id",
     "raft",
+    SelfSigned::DIRECTORY,
 ];
 
 /// The name of Consul's list of members.

@@ -52,18 +52,33 @@ enum Demand {
 }
 
 /// Call this after all other ports are open, so that it takes none of theirs. `None` if nothing is served.
-pub(super) fn start(settings: &Settings, node: &Handle, agent: &Agent, metrics: &Registry) -> Option<Running> {
-    let grpc = Some(&settings.grpc).filter(|grpc| grpc.is_on())?;
-    let tls = or_warn(grpc.tls.as_ref().map(Tls::new).transpose().map_err(anyhow::Error::new))?.map(Arc::new);
+pub(super) fn start(
+    settings: &Settings,
+    node: &Handle,
+    agent: &Agent,
+    metrics: &Registry,
+) -> anyhow::Result<Option<Running>> {
+    if !settings.grpc.is_on() {
+        return Ok(None);
+    }
+    match listen(settings, node, agent, metrics) {
+        Err(error) if settings.grpc.is_optional => {
+            warn!("{error:#}; Envoy can't get its configuration there");
+            Ok(None)
+        }
+        opened => opened.map(Some),
+    }
+}
+
+fn listen(settings: &Settings, node: &Handle, agent: &Agent, metrics: &Registry) -> anyhow::Result<Running> {
+    let grpc = &settings.grpc;
+    let tls = grpc.tls.as_ref().map(Tls::new).transpose()?.map(Arc::new);
     let thread = Arc::new(SideThread::new("xds"));
     let _within = thread.runtime().enter();
-    let [plain, secure] =
-        [&grpc.addresses, &grpc.tls_addresses].map(|it| or_warn(listening::bind("gRPC", it)).unwrap_or_default());
-    let sockets = grpc.sockets.iter().filter_map(|path| or_warn(files::listen(path, &settings.http.socket_access)));
-    let (sockets, files): (Vec<_>, Vec<Temporary>) = sockets.unzip();
-    if plain.is_empty() && secure.is_empty() && sockets.is_empty() {
-        return None;
-    }
+    let plain = listening::bind("gRPC", &grpc.addresses)?;
+    let secure = listening::bind("gRPC", &grpc.tls_addresses)?;
+    let sockets = grpc.sockets.iter().map(|path| files::listen(path, &settings.http.socket_access));
+    let (sockets, files): (Vec<_>, Vec<Temporary>) = sockets.collect::<anyhow::Result<_>>()?;
 
     let host = Host { tasks: thread.clone(), ..node.host().clone() };
     let server = Server::new(
@@ -88,7 +103,7 @@ pub(super) fn start(settings: &Settings, node: &Handle, agent: &Agent, metrics: 
     for (listener, demand) in plain.chain(secure.into_iter().map(|it| (Listener::Tcp(it), Demand::Always))) {
         host.spawn(serve(server.clone(), listener, tls.clone(), demand));
     }
-    Some(Running { thread: thread.clone(), tls, shown: Arc::new(shown), _files: files })
+    Ok(Running { thread: thread.clone(), tls, shown: Arc::new(shown), _files: files })
 }
 
 fn site(settings: &Settings, node: &Handle) -> Site {
@@ -98,10 +113,6 @@ fn site(settings: &Settings, node: &Handle) -> Site {
         domains: [&zone.domain].into_iter().chain(&zone.alt_domain).cloned().collect(),
         address: settings.addresses.advertise,
     }
-}
-
-fn or_warn<T>(opened: anyhow::Result<T>) -> Option<T> {
-    opened.map_err(|error| warn!("{error:#}; Envoy can't get its configuration there")).ok()
 }
 
 fn addresses(listeners: &[TcpListener]) -> Vec<SocketAddr> {

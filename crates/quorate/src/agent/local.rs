@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use quorate_agent::catalog::NodeCatalog;
-use quorate_agent::{Agent, MeshSettings, Settings as AgentSettings};
+use quorate_agent::{Agent, AgentTls, MeshSettings, Settings as AgentSettings};
 use quorate_base::Host;
 use quorate_http::{Hooks, Leaving, Local, Reloading, SettingToken};
 use quorate_node::Handle;
@@ -32,6 +32,12 @@ pub(super) struct Program {
     pub(super) reload: mpsc::Sender<oneshot::Sender<Result<String, String>>>,
 }
 
+/// What checks run with.
+pub(super) struct Checks {
+    pub(super) thread: Arc<SideThread>,
+    pub(super) tls: Option<AgentTls>,
+}
+
 /// Starts the agent.
 pub(super) fn start(
     settings: &Settings,
@@ -39,7 +45,7 @@ pub(super) fn start(
     directory: &Path,
     adopted: Option<&Adopted>,
     node: &Handle,
-    thread: Arc<SideThread>,
+    Checks { thread, tls }: Checks,
     hooks: Hooks,
 ) -> anyhow::Result<Local> {
     let files = agent_directory(directory);
@@ -48,7 +54,8 @@ pub(super) fn start(
         Mode::Disk(_) => Some(files.clone()),
     };
     let inherits_statuses = adopted.is_some_and(|adopted| adopted.is_recent);
-    let agent_settings = AgentSettings { directory, inherits_statuses, ..agent_settings(settings, node) };
+    let agent_settings =
+        AgentSettings { directory, inherits_statuses, check_tls: tls, ..agent_settings(settings, node) };
     let catalog = Arc::new(NodeCatalog(node.clone()));
     let services = settings.definitions.services.clone();
     let checks = settings.definitions.checks.clone();

@@ -25,6 +25,7 @@ const EXAMPLE: &str = r#"[{"id": "<the server's node-id>", "address": "10.0.0.1:
 
 /// A server in the file.
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Listed {
     #[serde(default)]
     id: String,
@@ -127,6 +128,7 @@ mod tests {
             (r#"[{"id":"ONE","address":"10.1.0.1"}]"#, "must have a port"),
             (r#"[{"id":"ONE","address":"a:1"},{"id":"ONE","address":"b:1"}]"#, "listed twice"),
             (r#"[{"id":"ONE","address":"a:1"},{"id":"TWO","address":"a:1"}]"#, "listed twice"),
+            (r#"[{"id":"ONE","address":"a:1"},{"id":"TWO","address":"b:1","non-voter":true}]"#, "non-voter"),
             (r#"[{"id":"ONE","address":"a:1","non_voter":true}]"#, "is a voter"),
         ] {
             let refusal = read(text).unwrap_err().to_string();

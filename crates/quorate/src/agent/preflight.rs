@@ -26,6 +26,7 @@ pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<Vec<String>
     }
     let checked = [
         check_http(&settings.http),
+        check_grpc(settings),
         cluster::tls(settings, &Host::real()).map(drop),
         review.error.map_or(Ok(()), |error| Err(anyhow::Error::msg(error))),
         certificates::issuing(settings, &Host::real()).map(drop),
@@ -59,6 +60,15 @@ fn check_http(http: &HttpSettings) -> anyhow::Result<()> {
     // A certificate from the servers may be yet to come.
     if let Some(files) = http.tls.as_ref().filter(|files| files.issuer_file.is_none()) {
         Tls::new(files).map_err(|error| anyhow::anyhow!(http.tls_problem(&error)))?;
+    }
+    Ok(())
+}
+
+fn check_grpc(settings: &Settings) -> anyhow::Result<()> {
+    // The files of HTTPS have been checked.
+    let files = settings.grpc.tls.as_ref().filter(|files| settings.http.tls.as_ref() != Some(files));
+    if let Some(files) = files.filter(|files| files.issuer_file.is_none()) {
+        Tls::new(files).context("tls.grpc")?;
     }
     Ok(())
 }

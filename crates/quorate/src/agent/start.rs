@@ -33,8 +33,9 @@ use super::terms::{http_settings, node_config, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{
-    Askers, banner, certificates, cluster, config_entries, data_directory, events, exposure, failover, files, grpc,
-    last_seen, lease, listening, local, measure, open_files, peers_file, preflight, reload, telemetry,
+    Askers, banner, certificates, check_tls, cluster, config_entries, data_directory, events, exposure, failover,
+    files, grpc, last_seen, lease, listening, local, measure, open_files, peers_file, preflight, reload, self_signed,
+    telemetry,
 };
 use crate::BUILD;
 use crate::logging::Log;
@@ -128,9 +129,10 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     register_metrics(metrics, &node, tls.clone(), &log);
     let check_thread = Arc::new(SideThread::new("checks"));
     let hooks = program.hooks(base.tokens.clone(), consul.migrations());
-    let mut local = local::start(settings, host, directory, adopted.as_ref(), &node, check_thread.clone(), hooks)?;
+    let checks = local::Checks { thread: check_thread.clone(), tls: check_tls::of(settings, &node_tls) };
+    let mut local = local::start(settings, host, directory, adopted.as_ref(), &node, checks, hooks)?;
     let agent = local.agent.clone();
-    let grpc = grpc::start(settings, &node, &agent, metrics);
+    let grpc = grpc::start(settings, &node, &agent, metrics)?;
     local.hooks.xds = grpc.as_ref().map(|grpc| grpc.shown.clone());
     let grpc_tls = grpc.as_ref().and_then(|grpc| grpc.tls.clone());
     if let Some(enrolled) = enrolled {
@@ -293,6 +295,7 @@ async fn prepare(
 ) -> anyhow::Result<(Configuration, Arc<quorate_peer::Tls>, Option<Enrolled>)> {
     let settings = &configuration.settings;
     let (host, directory) = storage(settings);
+    self_signed::create(settings, &host)?;
     let tls = cluster::tls(settings, &host)?;
     let enrolled = certificates::enrol(settings, &calling_host(settings, &host), &directory, tls.clone()).await?;
     let is_introduced = enrolled.as_ref().is_some_and(Enrolled::is_introduced);

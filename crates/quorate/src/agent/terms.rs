@@ -129,7 +129,7 @@ pub(super) fn http_settings(settings: &Settings, id: NodeId, file_limit: Option<
             Mode::Dev => String::new(),
             Mode::Disk(path) => path.display().to_string(),
         },
-        pretty_always: settings.mode == Mode::Dev,
+        pretty_always: settings.is_dev,
         translates_addresses: settings.federation.translates_addresses,
         connections_max: open_files::bound_connections(
             defaults.connections_max,

@@ -169,6 +169,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "api",
             "auth",
             "base",
+            "ca",
             "cli",
             "cloud",
             "config",

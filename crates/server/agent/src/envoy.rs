@@ -6,7 +6,7 @@ use quorate_api::proxy::ConnectProxy;
 use crate::definition::ServiceDefinition;
 
 /// What is said about each of those parts.
-pub const UNSERVED: &str = "it is stored but has no effect: Quorate does not configure Envoy for that";
+pub(crate) const UNSERVED: &str = "it is stored but has no effect: Quorate does not configure Envoy for that";
 
 /// An Envoy that is connected to this agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -32,7 +32,7 @@ pub use definition::{
     Alias, Check, CheckDefinition, Docker, Grpc, Http, SIDECAR_SUFFIX, ServiceDefinition, Sidecar, Source, Target,
     Thresholds, Tls,
 };
-pub use envoy::{EnvoyStatus, UNSERVED};
+pub use envoy::EnvoyStatus;
 pub use error::{AgentError, DefinitionError};
 pub use machine::ExposedCheck;
-pub use settings::{CheckSettings, MeshSettings, Settings};
+pub use settings::{AgentTls, CheckSettings, MeshSettings, Settings};

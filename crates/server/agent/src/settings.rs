@@ -2,9 +2,25 @@
 
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_state::Node;
+
+/// The agent's own CAs and certificate, for checks.
+#[derive(Clone)]
+pub struct AgentTls {
+    /// The name that a target's certificate must have, unless the check names one; by default its host.
+    pub server_name: Option<String>,
+    /// Returns them as they are now.
+    pub current: Arc<dyn Fn() -> quorate_tls::Client + Send + Sync>,
+}
+
+impl std::fmt::Debug for AgentTls {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("AgentTls").field("server_name", &self.server_name).finish_non_exhaustive()
+    }
+}
 
 /// The settings of one agent.
 #[derive(Clone, Debug)]
@@ -24,6 +40,8 @@ pub struct Settings {
     pub boot_id: Option<String>,
     /// How checks are run and reported.
     pub checks: CheckSettings,
+    /// The agent's own TLS, if checks use it. Only read at the start.
+    pub check_tls: Option<AgentTls>,
     /// Whether scripts end if the agent is killed: those of checks, and others that are started with
     /// [`Agent::guard`](crate::Agent::guard). This takes a small process, for which the program must call
     /// [`guard_scripts`](crate::run::guard_scripts) when its first argument is
@@ -108,6 +126,7 @@ impl Default for Settings {
             inherits_statuses: false,
             boot_id: None,
             checks: CheckSettings::default(),
+            check_tls: None,
             is_guarded: false,
             full_sync_interval: Duration::from_secs(60),
             commands_max: 1_024,

@@ -35,7 +35,7 @@ pub use self::key::{Key, KeyKind};
 pub use self::request::SigningRequest;
 pub use self::requested::Requested;
 pub use self::roots::{active_root, is_signer_of, signing_certificate};
-pub use self::settings::{Settings, ignored_settings, initial_config, normalized, unknown_settings};
+pub use self::settings::{Settings, ignored_settings, initial_config, normalized, setting_names, unknown_settings};
 pub use self::signer::Signer;
 pub use self::spiffe::{Subject, check_service_name, of_service as service_id, trust_domain};
 pub use self::text::pem;

@@ -118,6 +118,11 @@ pub fn normalized(given: Map<String, Value>) -> Map<String, Value> {
     given.into_iter().map(|(name, value)| (api_name(&name).map_or(name, str::to_owned), value)).collect()
 }
 
+/// The names of all settings, as files spell them.
+pub fn setting_names() -> impl Iterator<Item = &'static str> {
+    NAMES.into_iter().map(|(_, in_file)| in_file)
+}
+
 /// The names of the settings that have no effect.
 pub fn unknown_settings(config: &ServiceCaConfig) -> Vec<String> {
     let given = Given::read(&config.settings.exposed).map(|given| given.0).unwrap_or_default();

@@ -16,7 +16,7 @@ use serde_json::Value;
 use super::{go_bool, go_int};
 use quorate_config::{Entry, Kind, Origin, Sources, keys};
 
-/// A flag, the key that it sets, and its help text. Flags that have no effect yet have none.
+/// A flag, the key that it sets, and its help text. Flags that are not served have none.
 type Row = (&'static str, &'static str, &'static str);
 
 /// All flags except those that [`Sources`] has fields for.
@@ -35,7 +35,7 @@ const TABLE: &[Row] = &[
     ("data-dir", "data_dir", "The directory for the agent's data"),
     ("datacenter", "datacenter", "The datacenter's name; default dc1"),
     ("default-query-time", "default_query_time", "How long a blocking query waits if it sets no time; default 5m"),
-    ("disable-host-node-id", "disable_host_node_id", "Accepted for compatibility: the node ID is always random"),
+    ("disable-host-node-id", "disable_host_node_id", ""),
     ("disable-keyring-file", "disable_keyring_file", "Don't keep the keys of gossip in the data directory"),
     ("dns-port", "ports.dns", "The DNS port, UDP and TCP; default 8600, -1 to disable"),
     ("domain", "domain", "The DNS domain; default consul"),
@@ -89,11 +89,11 @@ const TABLE: &[Row] = &[
 /// The width of the help's lines.
 const HELP_WIDTH: usize = 100;
 
-/// The end of the help: an example, and the flags that have no effect yet.
+/// The end of the help: an example, and the flags that are not served.
 pub(super) fn after_help() -> String {
     let mut help = "Examples: quorate agent -server -bootstrap-expect=1 -data-dir=/var/lib/quorate\n          \
         quorate agent -retry-join=10.0.0.5 -data-dir=/var/lib/quorate\n\n\
-        These flags of Consul have no effect yet. The agent warns about them, or refuses to start if that is safer:\n"
+        These flags of Consul are not served. The agent refuses them, unless their value changes nothing:\n"
         .to_owned();
     let mut width = 0;
     for (name, ..) in TABLE.iter().filter(|(.., help)| help.is_empty()) {
@@ -121,7 +121,7 @@ pub(crate) struct StartFlags(pub Sources);
 impl Args for StartFlags {
     fn augment_args(command: Command) -> Command {
         let dev = Arg::new("dev").long("dev").value_parser(go_bool).value_name("BOOL");
-        let dev = dev.help("Run one server in memory, for development: nothing is saved");
+        let dev = dev.help("Run one server for development; without -data-dir, nothing is saved");
         let paths = Arg::new("config-file").long("config-file").alias("config-dir").action(ArgAction::Append);
         let paths = paths.value_parser(clap::value_parser!(PathBuf)).value_name("PATH");
         let paths =
@@ -204,6 +204,19 @@ mod tests {
         for (name, path, help) in TABLE {
             let key = keys::find(path).unwrap_or_else(|| panic!("-{name} sets {path}, which is not a key"));
             assert_eq!(!help.is_empty(), key.treatment == Treatment::Served, "-{name}");
+        }
+    }
+
+    #[test]
+    fn every_misspelt_flag_is_refused() {
+        let others = ["config-dir", "config-file", "config-format", "dev", "hcl"];
+        let names: Vec<&str> = TABLE.iter().map(|(name, ..)| *name).chain(others).collect();
+        let parse = |name: &str| crate::flags::parse(["agent".into(), format!("-{name}=1").into()]);
+        for name in &names {
+            assert!(parse(name).is_ok(), "-{name}");
+            for typo in [&name[..name.len() - 1], &name[1..], &format!("{name}s"), &name.to_uppercase()] {
+                assert!(names.contains(&typo) || parse(typo).is_err(), "-{typo}");
+            }
         }
     }
 }

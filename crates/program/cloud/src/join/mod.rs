@@ -84,8 +84,8 @@ impl Query {
     }
 
     /// What is ignored in the entry.
-    pub fn warnings(&self) -> Vec<String> {
-        self.options.warnings()
+    pub fn problems(&self) -> Vec<String> {
+        self.options.problems()
     }
 
     /// Asks the cloud. The machines are sorted, and there is at least one.

@@ -15,13 +15,13 @@ enum Use {
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Options {
     given: Vec<(String, String, Use)>,
-    warnings: Vec<String>,
+    problems: Vec<String>,
 }
 
 impl Options {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let given = syntax::pairs(text)?.into_iter().map(|(key, value)| (key, value, Use::Ignored));
-        Ok(Self { given: given.collect(), warnings: Vec::new() })
+        Ok(Self { given: given.collect(), problems: Vec::new() })
     }
 
     fn take(&mut self, name: &str, taken_as: Use) -> Option<String> {
@@ -46,19 +46,21 @@ impl Options {
         if url.contains(['?', '#']) { Err(format!("{name}: the URL can't have a query")) } else { Ok(Some(url)) }
     }
 
-    /// One of some words. As in Consul, anything else means the first.
+    /// One of some words. The first is the default.
     pub(super) fn choice(&mut self, name: &str, words: &[&'static str]) -> &'static str {
         let Some(given) = self.text(name) else { return words[0] };
         words.iter().copied().find(|word| *word == given).unwrap_or_else(|| {
-            self.warnings.push(format!("{name} must be {}; {} is used", words.join(" or "), words[0]));
+            self.problems.push(format!("{name} must be {}", words.join(" or ")));
             words[0]
         })
     }
 
-    pub(super) fn warnings(&self) -> Vec<String> {
+    pub(super) fn problems(&self) -> Vec<String> {
         let ignored = self.given.iter().enumerate().filter(|(_, (.., used))| *used == Use::Ignored);
-        let ignored = ignored.map(|(at, (key, ..))| format!("option {} ({}) has no effect", at + 1, shown_key(key)));
-        self.warnings.iter().cloned().chain(ignored).collect()
+        let ignored = ignored.map(|(at, (key, ..))| {
+            format!("option {} ({}) is unknown, or unused with the others", at + 1, shown_key(key))
+        });
+        self.problems.iter().cloned().chain(ignored).collect()
     }
 
     /// The entry without its secrets.

@@ -49,11 +49,11 @@ fn only_the_values_of_plain_options_are_shown() {
     let hidden = "access_key_id=hidden secret_access_key=hidden sesion_token=hidden hidden=hidden";
     assert_eq!(format!("{query:?}"), format!(r#"provider=aws tag_key="a b" {hidden} service=x"#));
     assert_eq!(
-        query.warnings(),
+        query.problems(),
         [
-            "service must be ec2 or ecs; ec2 is used",
-            "option 5 (sesion_token) has no effect",
-            "option 6 (hidden) has no effect"
+            "service must be ec2 or ecs",
+            "option 5 (sesion_token) is unknown, or unused with the others",
+            "option 6 (hidden) is unknown, or unused with the others"
         ]
     );
 }

@@ -105,6 +105,14 @@ impl Definition {
         }
     }
 
+    /// The finding for a service's check with a different token than the service's, which is the one that counts.
+    pub(crate) fn own_token_of_check(&self) -> Option<Finding> {
+        let differs =
+            |check: &Block<'_>| asks(check.values, "token") && text(check.values, "token") != self.text("token");
+        let check = self.checks().find(differs)?;
+        Some(check.finding("token", "a service's checks are registered with the service's token; set it there"))
+    }
+
     /// The checks of a service.
     fn checks(&self) -> impl Iterator<Item = Block<'_>> {
         let members = self.values.members.iter().filter(|_| self.kind == DefinitionKind::Service);

@@ -1,8 +1,10 @@
 //! Access control.
 
 use super::Kind::{Any, Blocks, Bool, Duration, Text};
-use super::Treatment::{NoEffectIf, Renamed, Served, WarnedThat};
-use super::{ENTERPRISE, Key, blocks, key};
+use super::Treatment::{NoEffectIf, Refused, Renamed, Served};
+use super::{Key, blocks, key};
+
+const MANAGED: &str = "there are no tokens for managed service providers; use acl.tokens.initial_management";
 
 pub(super) static KEYS: &[Key] = &[
     key("acl.default_policy", Text, Served),
@@ -11,7 +13,7 @@ pub(super) static KEYS: &[Key] = &[
     key("acl.enable_token_persistence", Bool, Served),
     key("acl.enable_token_replication", Bool, Served),
     key("acl.enabled", Bool, Served),
-    key("acl.msp_disable_bootstrap", Bool, NoEffectIf("false", ENTERPRISE)),
+    key("acl.msp_disable_bootstrap", Bool, Refused(MANAGED)),
     key("acl.policy_ttl", Duration, Served),
     key("acl.role_ttl", Duration, Served),
     key("acl.token_ttl", Duration, Served),
@@ -20,7 +22,7 @@ pub(super) static KEYS: &[Key] = &[
     key("acl.tokens.agent_recovery", Text, Served),
     key("acl.tokens.default", Text, Served),
     key("acl.tokens.initial_management", Text, Served),
-    key("acl.tokens.managed_service_provider", Blocks(&blocks::MANAGED_SERVICE_PROVIDER), WarnedThat(ENTERPRISE)),
+    key("acl.tokens.managed_service_provider", Blocks(&blocks::MANAGED_SERVICE_PROVIDER), Refused(MANAGED)),
     key("acl.tokens.master", Text, Renamed("acl.tokens.initial_management")),
     key("acl.tokens.replication", Text, Served),
     key("acl_agent_master_token", Text, Renamed("acl.tokens.agent_recovery")),

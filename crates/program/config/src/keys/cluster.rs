@@ -2,31 +2,31 @@
 
 use super::Kind::{Bool, Duration, Float, Int, List, Text};
 use super::Treatment::{NoEffectIf, Served, WarnedThat};
-use super::{ENTERPRISE, Key, key};
+use super::{INTERNAL, Key, key};
 
 const LOG_SIZE: &str = "the size of the log decides when snapshots are taken";
-const RAFT_TIMEOUTS: &str = "performance.raft_multiplier sets the timeouts of Raft";
-const REPORTED: &str = "this is the version that is reported";
+const UPGRADES: &str = "it only orders the promotion of servers in an upgrade; here each votes once it is stable";
+const REPORTED: &str = "nodes agree on their protocols themselves";
 
 pub(super) static KEYS: &[Key] = &[
     key("advertise_reconnect_timeout", Duration, Served),
     key("autopilot.cleanup_dead_servers", Bool, Served),
-    key("autopilot.disable_upgrade_migration", Bool, WarnedThat(ENTERPRISE)),
+    key("autopilot.disable_upgrade_migration", Bool, WarnedThat(UPGRADES)),
     key("autopilot.last_contact_threshold", Duration, Served),
     key("autopilot.max_trailing_logs", Int, Served),
     key("autopilot.min_quorum", Int, Served),
     key("autopilot.redundancy_zone_tag", Text, Served),
     key("autopilot.server_stabilization_time", Duration, Served),
-    key("autopilot.upgrade_version_tag", Text, WarnedThat(ENTERPRISE)),
+    key("autopilot.upgrade_version_tag", Text, WarnedThat(UPGRADES)),
     key("bootstrap", Bool, Served),
     key("bootstrap_expect", Int, Served),
     key("consul.coordinate.update_batch_size", Int, Served),
     key("consul.coordinate.update_max_batches", Int, Served),
     key("consul.coordinate.update_period", Duration, Served),
-    key("consul.raft.election_timeout", Duration, WarnedThat(RAFT_TIMEOUTS)),
-    key("consul.raft.heartbeat_timeout", Duration, WarnedThat(RAFT_TIMEOUTS)),
-    key("consul.raft.leader_lease_timeout", Duration, WarnedThat(RAFT_TIMEOUTS)),
-    key("consul.server.health_interval", Duration, WarnedThat("the interval is fixed, as in Consul")),
+    key("consul.raft.election_timeout", Duration, WarnedThat(INTERNAL)),
+    key("consul.raft.heartbeat_timeout", Duration, WarnedThat(INTERNAL)),
+    key("consul.raft.leader_lease_timeout", Duration, WarnedThat(INTERNAL)),
+    key("consul.server.health_interval", Duration, WarnedThat(INTERNAL)),
     key("disable_coordinates", Bool, Served),
     key("disable_keyring_file", Bool, Served),
     key("disable_remote_exec", Bool, Served),

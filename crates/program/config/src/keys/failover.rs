@@ -29,6 +29,7 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.loss_max_transactions", Int, Served),
     key("failover.never_promote", List, Served),
     key("failover.never_recover", List, Served),
+    key("failover.promote_only_co_primary", Bool, Served),
     key("failover.promotion_lag_max", Duration, Served),
     key("failover.promotion_loss_max", Int, Served),
     key("failover.reach", Text, Served),

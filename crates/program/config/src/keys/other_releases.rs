@@ -1,9 +1,13 @@
 //! Keys from Consul releases other than 1.13, so that a configuration can be migrated from any of them.
 
 use super::Kind::{AnyObject, Bool, Duration, Float, Int, List, Text, TextMap};
-use super::Treatment::{NoEffect, NoEffectIf, Renamed, Served, WarnedThat};
-use super::{ENTERPRISE, GRPC, Key, MESH, key};
+use super::Treatment::{NoEffect, NoEffectIf, Refused, RefusedUnless, Renamed, Served, WarnedThat};
+use super::mesh::LICENCE;
+use super::{Key, key};
 
+const GRPC: &str = "gRPC is used only for xDS, and its connections are checked every 30 s";
+const LOCALITY: &str = "it is a label that only Consul Enterprise routes by";
+const XDS_LOAD: &str = "it only spreads proxies over servers; here each stays with the agent that it calls";
 const LOG: &str = "the log is in a format of its own";
 
 pub(super) static KEYS: &[Key] = &[
@@ -11,13 +15,13 @@ pub(super) static KEYS: &[Key] = &[
     key("acl.tokens.config_file_service_registration", Text, Served),
     key("acl.tokens.dns", Text, Served),
     key("addresses.grpc_tls", Text, Served),
-    key("audit.rpc_enabled", Bool, NoEffectIf("false", "only HTTP requests are audited")),
-    key("cloud", AnyObject, WarnedThat("HashiCorp's cloud service is not supported")),
+    key("audit.rpc_enabled", Bool, Refused("only HTTP requests are audited")),
+    key("cloud", AnyObject, Refused("the agent gets neither settings nor secrets from HashiCorp's cloud service")),
     key("default_intention_policy", Text, Served),
-    key("disable_kv_key_validation", Bool, NoEffectIf("true", "all keys are accepted")),
-    key("enable_xds_load_balancing", Bool, NoEffectIf("false", MESH)),
-    key("experiments", List, WarnedThat("Consul's experiments are not served")),
-    key("feature_gates", AnyObject, WarnedThat("Consul's experimental features are not served")),
+    key("disable_kv_key_validation", Bool, RefusedUnless("true", "the names of keys are never validated")),
+    key("enable_xds_load_balancing", Bool, NoEffectIf("false", XDS_LOAD)),
+    key("experiments", List, Refused("Consul's experimental features are not served")),
+    key("feature_gates", AnyObject, Refused("Consul's experimental features are not served")),
     key("http_config.idle_timeout", Duration, Served),
     key("http_config.read_header_timeout", Duration, Served),
     key("http_config.read_timeout", Duration, Served),
@@ -25,9 +29,9 @@ pub(super) static KEYS: &[Key] = &[
     key("limits.request_limits.mode", Text, Served),
     key("limits.request_limits.read_rate", Float, Served),
     key("limits.request_limits.write_rate", Float, Served),
-    key("locality.region", Text, WarnedThat(ENTERPRISE)),
-    key("locality.zone", Text, WarnedThat(ENTERPRISE)),
-    key("performance.enable_xds_load_balancing", Bool, NoEffectIf("false", MESH)),
+    key("locality.region", Text, WarnedThat(LOCALITY)),
+    key("locality.zone", Text, WarnedThat(LOCALITY)),
+    key("performance.enable_xds_load_balancing", Bool, NoEffectIf("false", XDS_LOAD)),
     key("performance.grpc_keepalive_interval", Duration, WarnedThat(GRPC)),
     key("performance.grpc_keepalive_timeout", Duration, WarnedThat(GRPC)),
     key("ports.grpc_tls", Int, Served),
@@ -38,13 +42,13 @@ pub(super) static KEYS: &[Key] = &[
     key("raft_logstore.verification.interval", Duration, WarnedThat("the log is verified when it is read")),
     key("raft_logstore.wal.segment_size_mb", Int, WarnedThat(LOG)),
     key("raft_prevote_disabled", Bool, NoEffectIf("false", "pre-vote is always on")),
-    key("reporting.snapshot_retention_time", Duration, WarnedThat(ENTERPRISE)),
+    key("reporting.snapshot_retention_time", Duration, WarnedThat(LICENCE)),
     key("server_rejoin_age_max", Duration, Served),
-    key("telemetry.disable_per_tenancy_usage_metrics", Bool, NoEffect),
+    key("telemetry.disable_per_tenancy_usage_metrics", Bool, NoEffect("there are no such metrics")),
     key("telemetry.enable_host_metrics", Bool, NoEffectIf("false", "the machine itself is not measured")),
-    key("xds.update_max_per_second", Float, WarnedThat(MESH)),
+    key("xds.update_max_per_second", Float, WarnedThat("it only paces updates; proxies get each change at once")),
     // Earlier ones.
-    key("atlas_infrastructure", Text, WarnedThat("the service is gone")),
+    key("atlas_infrastructure", Text, WarnedThat("the service is gone, and Consul ignores it too")),
     key("dogstatsd_addr", Text, Renamed("telemetry.dogstatsd_addr")),
     key("dogstatsd_tags", List, Renamed("telemetry.dogstatsd_tags")),
     key("http_api_response_headers", TextMap, Renamed("http_config.response_headers")),

@@ -2,7 +2,7 @@
 
 use super::Kind::{Blocks, Bool, Duration, Int, List, Text, TextMap};
 use super::Treatment::{NoEffect, Renamed, Served, WarnedThat};
-use super::{Key, blocks, key};
+use super::{CURRENT, Key, blocks, key};
 
 const MESH_VIEW: &str = "these metrics are for a view of the mesh, which the web UI does not have";
 
@@ -16,7 +16,7 @@ pub(super) static KEYS: &[Key] = &[
     key("http_config.block_endpoints", List, Served),
     key("http_config.max_header_bytes", Int, Served),
     key("http_config.response_headers", TextMap, Served),
-    key("http_config.use_cache", Bool, NoEffect),
+    key("http_config.use_cache", Bool, NoEffect(CURRENT)),
     key("leave_on_terminate", Bool, Served),
     key("log_file", Text, Served),
     key("log_json", Bool, Served),

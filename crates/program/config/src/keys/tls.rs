@@ -1,7 +1,7 @@
 //! TLS, for HTTPS, for gRPC and between nodes, and certificates from the servers.
 
 use super::Kind::{Bool, List, Text, TextMap};
-use super::Treatment::{NoEffectIf, Refused, Renamed, Served, WarnedThat};
+use super::Treatment::{NoEffectIf, Refused, RefusedUnless, Renamed, Served};
 use super::{Key, key};
 
 const AUTO_CERT: &str = "an agent uses a certificate from the servers wherever it has no cert_file";
@@ -10,7 +10,7 @@ const BETWEEN_NODES: &str = "it is about connections between nodes; set it in tl
 
 pub(super) static KEYS: &[Key] = &[
     key("auto_config.authorization.enabled", Bool, Served),
-    key("auto_config.authorization.static.allow_reuse", Bool, NoEffectIf("true", REUSE)),
+    key("auto_config.authorization.static.allow_reuse", Bool, RefusedUnless("true", REUSE)),
     key("auto_config.authorization.static.bound_audiences", List, Served),
     key("auto_config.authorization.static.bound_issuer", Text, Served),
     key("auto_config.authorization.static.claim_assertions", List, Served),
@@ -39,7 +39,7 @@ pub(super) static KEYS: &[Key] = &[
     key("ca_path", Text, Renamed("tls.defaults.ca_path")),
     key("cert_file", Text, Renamed("tls.defaults.cert_file")),
     key("key_file", Text, Renamed("tls.defaults.key_file")),
-    key("server_name", Text, WarnedThat("checks present no certificate")),
+    key("server_name", Text, Served),
     key("tls.defaults.ca_file", Text, Served),
     key("tls.defaults.ca_path", Text, Served),
     key("tls.defaults.cert_file", Text, Served),
@@ -68,7 +68,11 @@ pub(super) static KEYS: &[Key] = &[
     key("tls.https.tls_min_version", Text, Served),
     key("tls.https.use_auto_cert", Bool, NoEffectIf("false", AUTO_CERT)),
     key("tls.https.verify_incoming", Bool, Served),
-    key("tls.https.verify_outgoing", Bool, NoEffectIf("false", BETWEEN_NODES)),
+    key(
+        "tls.https.verify_outgoing",
+        Bool,
+        NoEffectIf("false", "an agent makes no HTTPS calls to other nodes; see tls.internal_rpc"),
+    ),
     key("tls.https.verify_server_hostname", Bool, Refused(BETWEEN_NODES)),
     key("tls.internal_rpc.ca_file", Text, Served),
     key("tls.internal_rpc.ca_path", Text, Served),
@@ -82,7 +86,11 @@ pub(super) static KEYS: &[Key] = &[
     key("tls.internal_rpc.verify_server_hostname", Bool, Served),
     key("tls_cipher_suites", Text, Renamed("tls.defaults.tls_cipher_suites")),
     key("tls_min_version", Text, Renamed("tls.defaults.tls_min_version")),
-    key("tls_prefer_server_cipher_suites", Bool, NoEffectIf("false", "the client's order decides")),
+    key(
+        "tls_prefer_server_cipher_suites",
+        Bool,
+        NoEffectIf("false", "all accepted suites are safe, and Consul ignores it too"),
+    ),
     key("verify_incoming", Bool, Renamed("tls.defaults.verify_incoming")),
     key("verify_incoming_https", Bool, Renamed("tls.https.verify_incoming")),
     key("verify_incoming_rpc", Bool, Renamed("tls.internal_rpc.verify_incoming")),

@@ -17,6 +17,7 @@ fn fate(setting: &Setting) -> String {
         Fate::NoEffectUnless(usual, why) => format!("a warning unless it is `{usual}`: {why}"),
         Fate::Refused(why) => format!("**refused** unless it is false, 0 or empty: {why}"),
         Fate::RefusedIfOff(why) => format!("**refused** if it is false: {why}"),
+        Fate::RefusedUnless(usual, why) => format!("**refused** unless it is {usual}: {why}"),
     }
 }
 

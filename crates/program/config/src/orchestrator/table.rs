@@ -1,11 +1,12 @@
 //! Every key of orchestrator's configuration, with those that Percona's fork added, and what becomes of it.
 //!
-//! A key is refused only if going on without it would open a door, promote a server that its owner ruled out, or
-//! leave readers with an old primary.
+//! A key that is not served is refused, unless it changes neither safety nor results.
 
 mod unserved;
 
-use self::Fate::{Hooks, NoEffect, NoEffectUnless, Refused, RefusedIfOff, Same, Time, Translated, Widened};
+use self::Fate::{
+    Hooks, NoEffect, NoEffectUnless, Refused, RefusedIfOff, RefusedUnless, Same, Time, Translated, Widened,
+};
 use super::translate::{self, Translate};
 use crate::Kind::{self, Bool, Int, List, Text, TextMap};
 
@@ -39,11 +40,17 @@ pub(super) enum Fate {
     Refused(&'static str),
     /// The agent doesn't start if it is false.
     RefusedIfOff(&'static str),
+    /// The agent doesn't start unless it is this number, which is what Quorate does anyway.
+    RefusedUnless(i64, &'static str),
 }
 
 /// All keys.
 pub(super) fn all() -> impl Iterator<Item = Setting> {
-    [DATABASES, DISCOVERY, RECOVERY, HOOKS, PUBLISHING, API].into_iter().flatten().copied().chain(unserved::all())
+    [DATABASES, DISCOVERY, RECOVERY, HOOKS, PUBLISHING, API, MISSING]
+        .into_iter()
+        .flatten()
+        .copied()
+        .chain(unserved::all())
 }
 
 const fn key(name: &'static str, kind: Kind, fate: Fate) -> Setting {
@@ -53,6 +60,7 @@ const fn key(name: &'static str, kind: Kind, fate: Fate) -> Setting {
 const ANY_ROLE: &str = "servers that match are never discovered, whether as sources or as replicas";
 const NO_ZOOKEEPER: &str = "primaries are not published in ZooKeeper, so its readers would keep an old primary; publish \
                             in a hook, and remove this key";
+const NO_PSEUDO_GTID: &str = "there is no Pseudo-GTID, so replicas need real GTIDs to follow a new primary";
 const WAITS: &str = "a candidate always applies its relay log first; see drain_patience";
 
 #[rustfmt::skip]
@@ -69,7 +77,8 @@ static DATABASES: &[Setting] = &[
     key("MySQLDiscoveryReadTimeoutSeconds", Int, Time("probe_timeout", "s")),
     key("MySQLHostnameResolveMethod", Text, Translated("`database.naming`", translate::naming)),
     key("DiscoverByShowSlaveHosts", Bool, Translated("`database.replica_search`", translate::replica_search)),
-    key("ReplicationCredentialsQuery", Text, NoEffect("set database.replication_user and replication_password")),
+    key("ReplicationCredentialsQuery", Text, Refused("no query is run; set database.replication_user and replication_password instead")),
+    key("HostnameResolveMethod", Text, Translated("`none` and `default` leave names as they are; other methods are **refused**", translate::resolve_method)),
     key("UseSuperReadOnly", Bool, NoEffectUnless(true, "super_read_only is used wherever it exists")),
 ];
 
@@ -97,7 +106,7 @@ static DISCOVERY: &[Setting] = &[
     key("DetectPromotionRuleQuery", Text, Same("labels.promotion_rule_query")),
     key("DetectSemiSyncEnforcedQuery", Text, Same("labels.semi_sync_priority_query")),
     key("ReplicationLagQuery", Text, Same("labels.lag_query")),
-    key("SlaveLagQuery", Text, Same("labels.lag_query")),
+    key("SlaveLagQuery", Text, Translated("`labels.lag_query`; **refused** if `ReplicationLagQuery` differs", translate::old_lag_query)),
 ];
 
 #[rustfmt::skip]
@@ -115,13 +124,13 @@ static RECOVERY: &[Setting] = &[
     key("PreventCrossRegionMasterFailover", Bool, Translated("if true, `reach` is at most `region`", translate::reach)),
     key("ReasonableMaintenanceReplicationLagSeconds", Int, Time("takeover_lag_max", "s")),
     key("CandidateInstanceExpireMinutes", Int, Time("registration_ttl", "m")),
-    key("InstancePoolExpiryMinutes", Int, NoEffect("pools last as long as candidates: registration_ttl")),
+    key("InstancePoolExpiryMinutes", Int, RefusedUnless(60, "pools last as long as candidates: registration_ttl")),
     key("DetachLostReplicasAfterMasterFailover", Bool, Translated("`detach_lost`", translate::detach_lost)),
     key("DetachLostSlavesAfterMasterFailover", Bool, Translated("`detach_lost`", translate::detach_lost)),
     key("ApplyMySQLPromotionAfterMasterFailover", Bool, RefusedIfOff("a promoted replica is always made writable; do what must come first in a hook before the failover")),
     key("FailMasterPromotionOnLagMinutes", Int, Time("promotion_lag_max", "m")),
-    key("CoMasterRecoveryMustPromoteOtherCoMaster", Bool, NoEffectUnless(false, "the other co-primary is preferred, but a replica is promoted if it can't be; see never_promote")),
-    key("VerifyReplicationFilters", Bool, NoEffect("a replica whose filters differ from the primary's is never promoted automatically, whatever this says")),
+    key("CoMasterRecoveryMustPromoteOtherCoMaster", Bool, Same("promote_only_co_primary")),
+    key("VerifyReplicationFilters", Bool, NoEffect("filters are always compared, before a promotion and before a move")),
     key("LowerReplicaVersionAllowed", Bool, NoEffectUnless(false, "a replica is never moved below a newer release")),
     key("DelayMasterPromotionIfSQLThreadNotUpToDate", Bool, NoEffectUnless(true, WAITS)),
     key("FailMasterPromotionIfSQLThreadNotUpToDate", Bool, NoEffectUnless(false, WAITS)),
@@ -160,10 +169,10 @@ static API: &[Setting] = &[
     key("ReadOnly", Bool, Same("api.read_only")),
     key("AuthenticationMethod", Text, Translated("`basic`, `multi` and `proxy` become `api.users`; other methods are **refused**", translate::users)),
     key("HTTPAuthUser", Text, Translated("the user for `basic` and `multi`", translate::elsewhere)),
-    key("HTTPAuthPassword", Text, Translated("the password of that user", translate::elsewhere)),
+    key("HTTPAuthPassword", Text, Translated("the password of that user; **refused** without `AuthenticationMethod`", translate::api_password)),
     key("AuthUserHeader", Text, Same("api.proxy_header")),
     key("PowerAuthUsers", List, Translated("the users who may write, for `proxy`", translate::elsewhere)),
-    key("PowerAuthGroups", List, NoEffect("groups get no permissions; name their members in PowerAuthUsers")),
+    key("PowerAuthGroups", List, Refused("groups get no permissions; name their members in PowerAuthUsers")),
     key("UseSSL", Bool, Same("api.tls")),
     key("UseMutualTLS", Bool, Same("api.verify_incoming")),
     key("SSLCAFile", Text, Same("api.ca_file")),
@@ -172,4 +181,19 @@ static API: &[Setting] = &[
     key("SSLValidOUs", List, Refused("every certificate of the CA would be accepted; use a CA only for these clients")),
     key("SSLSkipVerify", Bool, NoEffectUnless(false, "with UseMutualTLS, the certificates of clients are always checked")),
     key("StatusOUVerify", Bool, NoEffectUnless(true, "with UseMutualTLS, every route needs a certificate")),
+];
+
+/// Keys that turn on something that Quorate lacks.
+#[rustfmt::skip]
+static MISSING: &[Setting] = &[
+    key("AuditToSyslog", Bool, Refused("the audit is not sent to syslog; read it from the API")),
+    key("AuditLogFile", Text, Refused("the audit is not written to a file; read it from the API")),
+    key("AutoPseudoGTID", Bool, Refused(NO_PSEUDO_GTID)),
+    key("PseudoGTIDPattern", Text, Refused(NO_PSEUDO_GTID)),
+    key("GraphiteAddr", Text, Refused("metrics are not sent to Graphite; use the agent's telemetry")),
+    key("OSCIgnoreHostnameFilters", List, Refused("such replicas would be recommended for schema changes all the same")),
+    key("ProblemIgnoreHostnameFilters", List, Refused("the problems of such servers would be listed all the same; give them a downtime")),
+    key("ReasonableLockedSemiSyncMasterSeconds", Int, Refused("a locked primary has no waiting time of its own; see delay")),
+    key("ServeAgentsHttp", Bool, Refused("orchestrator-agent is not supported")),
+    key("SnapshotTopologiesIntervalHours", Int, Refused("past topologies are not kept")),
 ];

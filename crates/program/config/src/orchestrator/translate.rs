@@ -77,6 +77,28 @@ pub(super) fn naming(value: &Value, _: &Values<'_>) -> Translation {
     one("database.naming", naming)
 }
 
+pub(super) fn resolve_method(value: &Value, _: &Values<'_>) -> Translation {
+    match &*value.as_str().unwrap_or_default().to_ascii_lowercase() {
+        "" | "none" | "default" => Ok(Vec::new()),
+        _ => Err(format!("{value}: a server's name is not looked up in DNS, except to connect; see database.naming")),
+    }
+}
+
+pub(super) fn old_lag_query(value: &Value, values: &Values<'_>) -> Translation {
+    let query = values.text("ReplicationLagQuery");
+    if *value != "" && !query.is_empty() && *value != query {
+        return Err("it is the old name of ReplicationLagQuery, which has a different value".to_owned());
+    }
+    one("labels.lag_query", value.clone())
+}
+
+pub(super) fn api_password(value: &Value, values: &Values<'_>) -> Translation {
+    if *value != "" && values.text("AuthenticationMethod").is_empty() {
+        return Err("nobody is asked for it without AuthenticationMethod".to_owned());
+    }
+    Ok(Vec::new())
+}
+
 pub(super) fn replica_search(value: &Value, _: &Values<'_>) -> Translation {
     one("database.replica_search", if *value == true { "reported" } else { "process_list" })
 }

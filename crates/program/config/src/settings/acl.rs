@@ -41,24 +41,21 @@ impl Resolver<'_> {
             initial_management: self.text("acl.tokens.initial_management").unwrap_or_default().into(),
             bootstrap_reset_file: None,
         };
+        if self.flag("acl.enabled") == Some(false) && config.default_policy == DefaultPolicy::Deny {
+            self.warn("acl.default_policy", "it has no effect while acl.enabled is false; everybody may do everything");
+        }
         let token = |purpose: AgentToken| Some((purpose, self.text(&format!("acl.tokens.{}", purpose.word()))?.into()));
         AclSettings {
-            enforced: self.are_acls_enabled(&config).then_some(config),
+            enforced: self.has_acls().then_some(config),
             tokens: AgentToken::ALL.into_iter().filter_map(token).collect(),
             keeps_tokens: self.is_on("acl.enable_token_persistence"),
             saves_tokens: self.flag("acl.enable_token_persistence").unwrap_or(true),
         }
     }
 
-    fn are_acls_enabled(&self, config: &AclConfig) -> bool {
-        // Before Consul 1.4, naming the datacenter was how ACLs were switched on.
-        let is_enabled =
-            self.flag("acl.enabled").unwrap_or(self.text("acl_datacenter").is_some_and(|name| !name.is_empty()));
-        if !is_enabled && config.default_policy == DefaultPolicy::Deny {
-            self.warn("acl.default_policy", "it has no effect without acl.enabled; everybody may do everything");
-        }
-
-        is_enabled
+    /// Whether the configuration turns ACLs on. Before Consul 1.4, naming the datacenter did that.
+    pub(super) fn has_acls(&self) -> bool {
+        self.flag("acl.enabled").unwrap_or(self.text("acl_datacenter").is_some_and(|name| !name.is_empty()))
     }
 
     fn default_policy(&self) -> DefaultPolicy {

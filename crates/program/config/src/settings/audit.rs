@@ -1,6 +1,4 @@
 //! Where the audit log goes.
-//!
-//! Earlier releases started with any value in these keys, so a wrong one is a warning. The fallback keeps the events.
 
 use std::fmt::Display;
 use std::path::PathBuf;
@@ -36,23 +34,20 @@ impl Resolver<'_> {
     pub(super) fn audit_files(&self) -> Vec<AuditFile> {
         let sinks = self.entry(SINKS).and_then(|entry| entry.value.as_object());
         if !self.is_on("audit.enabled") {
-            if sinks.is_some() && self.flag("audit.enabled").is_none() {
-                self.warn(SINKS, "it has no effect without audit.enabled");
-            }
             return Vec::new();
         }
         let mut files: Vec<AuditFile> = Vec::new();
         for (name, sink) in sinks.into_iter().flatten() {
             match self.audit_file(name, sink) {
-                None => self.warn_of_sink(name, "it is skipped, because it has no path"),
+                None => self.refuse_sink(name, "it has no path"),
                 Some(file) if files.iter().any(|other| other.path == file.path) => {
-                    self.warn_of_sink(name, "it is skipped, because another sink has the same path");
+                    self.refuse_sink(name, "another sink has the same path");
                 }
                 Some(file) => files.push(file),
             }
         }
-        if files.is_empty() {
-            self.warn("audit.enabled", "nothing is audited without an audit.sink that has a path");
+        if sinks.is_none_or(|sinks| sinks.is_empty()) && self.is_read(SINKS) {
+            self.report("audit.enabled", "nothing is audited without an audit.sink");
         } else if !self.has_acls() {
             self.warn("audit.enabled", "events name no tokens without acl.enabled");
         }
@@ -64,17 +59,17 @@ impl Resolver<'_> {
         let path = text("path")?;
         for (key, only) in FIXED {
             if let Some(other) = text(key).filter(|given| !given.eq_ignore_ascii_case(only)) {
-                self.warn_of_sink(name, format_args!("{key} {other:?} is not supported, so {only:?} is used"));
+                self.refuse_sink(name, format_args!("{key} {other:?} is not supported; use {only:?}"));
             }
         }
         let mode = text("mode").map_or(Some(MODE_DEFAULT), |mode| u32::from_str_radix(mode, 8).ok());
         let mode = mode.filter(|mode| *mode <= 0o777).unwrap_or_else(|| {
-            self.warn_of_sink(name, "mode must be octal digits up to 0777, so 0600 is used");
+            self.refuse_sink(name, "mode must be octal digits up to 0777");
             MODE_DEFAULT
         });
         let age_max = text("rotate_duration").map(|age| {
             GoDuration::parse(age).unwrap_or_else(|problem| {
-                self.warn_of_sink(name, format_args!("rotate_duration: {problem}; 24h is used"));
+                self.refuse_sink(name, format_args!("rotate_duration: {problem}"));
                 super::resolver::DAY
             })
         });
@@ -86,12 +81,12 @@ impl Resolver<'_> {
             files_max: sink["rotate_max_files"].as_i64().unwrap_or(0).max(0),
         };
         if file.files_max > 0 && file.bytes_max == 0 && file.age_max.is_none() {
-            self.warn_of_sink(name, "rotate_max_files has no effect without rotate_bytes or rotate_duration");
+            self.warn(SINKS, format_args!("{name:?}: rotate_max_files needs rotate_bytes or rotate_duration"));
         }
         Some(file)
     }
 
-    fn warn_of_sink(&self, name: &str, problem: impl Display) {
-        self.warn(SINKS, format_args!("{name:?}: {problem}"));
+    fn refuse_sink(&self, name: &str, problem: impl Display) {
+        self.report(SINKS, format_args!("{name:?}: {problem}"));
     }
 }

@@ -86,15 +86,15 @@ const RETRY_INTERVAL_MIN: GoDuration = GoDuration(GoDuration::SECOND.0 / 10);
 impl Resolver<'_> {
     pub(super) fn cluster(&self) -> ClusterSettings {
         if self.is_dev && self.flag("server") == Some(false) {
-            self.warn("server", "it has no effect: with -dev, the agent is a server");
+            self.report("server", "with -dev, the agent is a server");
         }
         let is_alone = self.is_dev || self.ports_needed() == PortsNeeded::Disabled;
         let mut cluster = ClusterSettings {
             is_server: self.is_server(),
             is_read_replica: false,
             migrates_from_consul: self.is_on_for_server("migrate_from_consul"),
-            allows_consul_agents: self.is_on_for_server("allow_consul_agents"),
-            allows_consul_datacenters: self.is_on_for_server("allow_consul_datacenters"),
+            allows_consul_agents: self.allows_on_server("allow_consul_agents"),
+            allows_consul_datacenters: self.allows_on_server("allow_consul_datacenters"),
             servers_expected: self.servers_expected(),
             ports: self.ports_needed(),
             start_join: self.members_to_join("start_join"),
@@ -108,16 +108,24 @@ impl Resolver<'_> {
         };
         match self.is_on_for_server("read_replica") {
             true if is_alone || !cluster.has_other_servers() => {
-                self.warn("read_replica", "it has no effect: this server starts a cluster alone, so it must vote");
+                self.report("read_replica", "this server starts a cluster alone, so it must vote");
             }
             is_on => cluster.is_read_replica = is_on,
         }
         cluster
     }
 
-    fn is_on_for_server(&self, path: &str) -> bool {
+    /// Whether a server lets something in. A client agent may share its file with the servers.
+    fn allows_on_server(&self, path: &str) -> bool {
         if self.is_on(path) && !self.is_server() {
             self.warn(path, "it has no effect: this agent is not a server");
+        }
+        self.is_on(path) && self.is_server()
+    }
+
+    fn is_on_for_server(&self, path: &str) -> bool {
+        if self.is_on(path) && !self.is_server() && self.is_read("server") {
+            self.report(path, "it is for servers, and this agent is not one");
         }
         self.is_on(path) && self.is_server()
     }
@@ -146,11 +154,11 @@ impl Resolver<'_> {
     pub(super) fn members_to_join(&self, path: &str) -> Vec<String> {
         let members: Vec<String> = self.texts(path).into_iter().filter(|text| !text.trim().is_empty()).collect();
         if self.is_dev && !members.is_empty() {
-            self.warn(path, "it has no effect: with -dev, the server is alone");
+            self.report(path, "with -dev, the server is alone; use -server and -data-dir to join others");
             return Vec::new();
         }
         if self.ports_needed() == PortsNeeded::Disabled && !members.is_empty() {
-            self.warn(path, "it has no effect: without ports for other nodes, the server is alone");
+            self.report(path, "without ports for other nodes, the server is alone");
             return Vec::new();
         }
         self.members(path)
@@ -169,7 +177,8 @@ impl Resolver<'_> {
     pub(super) fn clouds(&self, path: &str) -> Vec<Query> {
         let parse = |text: &String| {
             let query = Query::parse(text).map_err(|problem| self.refuse_query(path, text, &problem)).ok()?;
-            query.warnings().iter().for_each(|warning| self.warn(path, warning));
+            // Without such an option, the agent might join a different cluster.
+            query.problems().iter().for_each(|problem| self.report_in(path, text, problem));
             Some(query)
         };
         self.texts(path).iter().filter(|text| is_query(text)).filter_map(parse).collect()
@@ -180,7 +189,7 @@ impl Resolver<'_> {
         if names_unknown_provider(text) && self.has_usable_entry(path) {
             self.warn(path, format_args!("an entry is skipped: {problem}"));
         } else {
-            self.refuse_entry(path, text, problem);
+            self.report_in(path, text, problem);
         }
     }
 
@@ -193,27 +202,14 @@ impl Resolver<'_> {
     /// Whether a text names a member. One with an equals sign is never quoted, since it may contain secrets.
     fn is_member(&self, path: &str, text: &str) -> bool {
         const NO_PROVIDER: &str = "the options for a cloud must be in one entry with provider=";
-        let is_host = network::member_host_and_port(text, ANY_PORT).is_some();
-        match (text.contains('='), is_host) {
-            (false, true) => return true,
-            (false, false) => {
-                self.refuse_entry(path, text, &format!("{text:?} is neither an IP address nor a host name"))
-            }
-            _ if is_query(text) && WITH_CLOUDS.contains(&path) => {}
-            _ if is_query(text) => self.refuse_entry(path, text, "provider= belongs in retry_join or retry_join_wan"),
-            // Earlier releases took it for a host name, and started.
-            (true, true) => self.warn(path, format_args!("an entry is skipped: {NO_PROVIDER}")),
-            (true, false) => self.refuse_entry(path, text, NO_PROVIDER),
-        }
+        let problem = match text.contains('=') {
+            false if network::member_host_and_port(text, ANY_PORT).is_some() => return true,
+            false => format!("{text:?} is neither an IP address nor a host name"),
+            true if is_query(text) && WITH_CLOUDS.contains(&path) => return false,
+            true if is_query(text) => "provider= belongs in retry_join or retry_join_wan".to_owned(),
+            true => NO_PROVIDER.to_owned(),
+        };
+        self.report_in(path, text, problem);
         false
-    }
-
-    /// An unusable entry is an error for an agent that needs others.
-    fn refuse_entry(&self, path: &str, text: &str, problem: &str) {
-        if self.may_be_alone() || self.tolerates(path) {
-            self.warn(path, format_args!("an entry is skipped: {problem}"));
-        } else {
-            self.report_in(path, text, problem);
-        }
     }
 }

@@ -1,11 +1,9 @@
 //! Service identities: the block `connect`.
-//!
-//! Earlier releases started with any value in it. So a CA that can't be set up is a warning, and none is created in its
-//! place.
 
 use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
+use quorate_base::spelling::did_you_mean;
 use quorate_state::ServiceCaConfig;
 
 use super::Resolver;
@@ -42,16 +40,16 @@ impl Resolver<'_> {
         let is_enabled = is_enabled(self.merged, self.is_dev);
         let given = self.entry(CONFIG).and_then(|entry| entry.value.as_object()).cloned().unwrap_or_default();
         let ca = quorate_ca::initial_config(self.text(PROVIDER).filter(|name| !name.is_empty()), given);
-        if is_enabled {
+        // Client agents get their certificates from the servers' CA.
+        if self.is_server() && is_enabled {
             self.review_ca(&ca);
-        } else {
-            for key in [PROVIDER, CONFIG].into_iter().filter(|key| self.entry(key).is_some()) {
-                self.warn(key, "it has no effect without connect.enabled");
-            }
+        } else if self.is_server() {
+            self.require(PROVIDER, "connect.enabled");
+            self.require(CONFIG, "connect.enabled");
         }
-        let spread = self.text(SPREAD).and_then(|text| {
-            GoDuration::parse(text).map_err(|problem| self.warn(SPREAD, format_args!("{problem}; it is ignored"))).ok()
-        });
+        let spread = self
+            .text(SPREAD)
+            .and_then(|text| GoDuration::parse(text).map_err(|problem| self.report(SPREAD, problem)).ok());
         ConnectSettings {
             is_enabled,
             ca,
@@ -62,10 +60,15 @@ impl Resolver<'_> {
     fn review_ca(&self, ca: &ServiceCaConfig) {
         if let Err(error) = quorate_ca::Settings::of_new(ca).and_then(|settings| settings.check_own_root()) {
             let key = if matches!(error, quorate_ca::Error::Provider(_)) { PROVIDER } else { CONFIG };
-            return self.warn(key, format_args!("no CA is created: {error}"));
+            return self.report(key, format_args!("no CA can be created: {error}"));
         }
         for name in quorate_ca::unknown_settings(ca) {
-            self.warn(CONFIG, format_args!("the unknown setting {name:?} has no effect"));
+            if name.replace('_', "").eq_ignore_ascii_case("rotationperiod") {
+                self.warn(CONFIG, format_args!("{name:?} has no effect: Consul never used it either"));
+            } else {
+                let hint = did_you_mean(&name, quorate_ca::setting_names());
+                self.report_in(CONFIG, &name, format_args!("unknown setting {name:?}{hint}"));
+            }
         }
     }
 }

@@ -140,8 +140,7 @@ impl Resolver<'_> {
             }
         }
         if recursors.len() > RECURSORS_MAX {
-            self.warn(PATH, format_args!("only the first {RECURSORS_MAX} of {} are used", recursors.len()));
-            recursors.truncate(RECURSORS_MAX);
+            self.report(PATH, format_args!("{} servers, more than the {RECURSORS_MAX} allowed", recursors.len()));
         }
         recursors
     }

@@ -1,6 +1,4 @@
 //! `config_entries.bootstrap` and `default_intention_policy`.
-//!
-//! Earlier releases started with any value in them, so a wrong one is a warning.
 
 use quorate_mesh::{Entry, Kind};
 use serde_json::Value;
@@ -21,24 +19,31 @@ pub struct EntrySettings {
 
 impl Resolver<'_> {
     pub(super) fn entries(&self, is_server: bool, has_connect: bool) -> EntrySettings {
-        let mut settings = EntrySettings::default();
+        let bootstrap = self.bootstrap_entries(has_connect || !is_server);
+        let allows_by_default = self.intention_policy();
         if is_server {
-            settings.bootstrap = self.bootstrap_entries(has_connect);
-        } else if self.entry(BOOTSTRAP).is_some() {
-            self.warn(BOOTSTRAP, "it has no effect: only servers use it");
+            if !has_connect {
+                self.require(POLICY, "connect.enabled");
+            }
+            return EntrySettings { bootstrap, allows_by_default: allows_by_default.filter(|_| has_connect) };
         }
-        if is_server && has_connect {
-            settings.allows_by_default = self.intention_policy();
-        } else if self.entry(POLICY).is_some() {
-            self.warn(POLICY, "it has no effect: only servers with connect.enabled use it");
+        // A client agent may share its file with the servers. But it must not seem to deny what they may allow.
+        const PROBLEM: &str = "only servers apply it; it belongs in their configuration";
+        let has_intentions = bootstrap.iter().any(|entry| entry.kind() == Kind::Intentions);
+        for (path, denies) in [(BOOTSTRAP, has_intentions), (POLICY, allows_by_default == Some(false))] {
+            if denies && self.is_read("server") {
+                self.report(path, PROBLEM);
+            } else if self.entry(path).is_some() {
+                self.warn(path, PROBLEM);
+            }
         }
-        settings
+        EntrySettings::default()
     }
 
     fn intention_policy(&self) -> Option<bool> {
         let word = self.text(POLICY).filter(|word| !word.is_empty())?;
         if !matches!(word, "allow" | "deny") {
-            self.warn(POLICY, format_args!("{word:?} is neither \"allow\" nor \"deny\", so \"deny\" applies"));
+            self.report(POLICY, "it must be \"allow\" or \"deny\"");
         }
         Some(word == "allow")
     }
@@ -53,7 +58,7 @@ impl Resolver<'_> {
         for (at, value) in given.iter().enumerate() {
             match Entry::from_value(value).and_then(|entry| quorate_mesh::validate(&entry).map(|()| entry)) {
                 Ok(entry) if entry.kind() == Kind::Intentions && !has_connect => {
-                    self.warn(BOOTSTRAP, format_args!("entry {} is not created: it needs connect.enabled", at + 1));
+                    self.report(BOOTSTRAP, format_args!("entry {}: it needs connect.enabled", at + 1));
                 }
                 Ok(entry) => {
                     quorate_mesh::warnings(&entry).iter().for_each(|warning| self.warn(BOOTSTRAP, warning));
@@ -61,7 +66,7 @@ impl Resolver<'_> {
                 }
                 Err(error) => {
                     let error = error.split_whitespace().collect::<Vec<_>>().join(" ");
-                    self.warn(BOOTSTRAP, format_args!("entry {} is not created: {error}", at + 1));
+                    self.report(BOOTSTRAP, format_args!("entry {}: {error}", at + 1));
                 }
             }
         }

@@ -1,6 +1,6 @@
 //! Other datacenters: which is the primary, and how a server takes part in the WAN pool.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use quorate_cloud::join::Query;
@@ -58,8 +58,10 @@ impl Resolver<'_> {
         });
         let pool = self.wan_pool(addresses, primary.is_some());
         for path in ["start_join_wan", "retry_join_wan"] {
-            if pool.is_none() && !self.texts(path).is_empty() {
-                self.warn(path, "it has no effect: only a server with ports.serf_wan joins other datacenters");
+            match (pool.is_none() && !self.texts(path).is_empty(), self.is_server()) {
+                (true, true) => self.report(path, "joining other datacenters needs ports.serf_wan and ports.server"),
+                (true, false) => self.warn(path, "it has no effect: a client agent reaches them through its servers"),
+                (false, _) => {}
             }
         }
         FederationSettings {
@@ -79,10 +81,12 @@ impl Resolver<'_> {
         let bind =
             SocketAddr::new(self.ip("serf_wan").unwrap_or(addresses.nodes.ip()), self.port("ports.serf_wan", 8302)?);
         if bind.port() == addresses.nodes.port() || bind == addresses.gossip {
-            self.warn(
-                "ports.serf_wan",
-                "ports.server or ports.serf_lan is the same, so this server runs without other datacenters",
-            );
+            const PROBLEM: &str = "ports.server or ports.serf_lan is the same";
+            if is_asked_for {
+                self.report("ports.serf_wan", PROBLEM);
+            } else {
+                self.warn("ports.serf_wan", format_args!("{PROBLEM}, so this server runs without other datacenters"));
+            }
             return None;
         }
         let member_networks = self.networks("serf_wan_allowed_cidrs");
@@ -97,25 +101,5 @@ impl Resolver<'_> {
             retry_interval: self.retry_interval("retry_interval_wan"),
             retries_max: self.retries_max("retry_max_wan"),
         })
-    }
-
-    /// The address that other datacenters use, and those by family.
-    pub(super) fn wan_addresses(&self, lan: IpAddr) -> (IpAddr, Vec<IpAddr>) {
-        let given = |path, fits: fn(&IpAddr) -> bool| {
-            self.ip(path).filter(|address| {
-                let is_usable = fits(address) && !address.is_unspecified();
-                if !is_usable {
-                    self.report(path, "nobody can reach that address, or it is of the wrong family");
-                }
-                is_usable
-            })
-        };
-        let main = given("advertise_addr_wan", |_| true).unwrap_or(lan);
-        let by_family = [
-            Some(main),
-            given("advertise_addr_wan_ipv4", IpAddr::is_ipv4),
-            given("advertise_addr_wan_ipv6", IpAddr::is_ipv6),
-        ];
-        (main, by_family.into_iter().flatten().collect())
     }
 }

@@ -4,13 +4,14 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
-use quorate_gossip::keyring::Key;
+use quorate_gossip::keyring::{FILE as KEYRING_FILE, Key};
 use quorate_gossip::swim;
 use quorate_gossip::wire::Options;
 use quorate_http::Network;
 
 use super::Resolver;
 use super::resolver::{hours, seconds};
+use crate::introduced;
 
 /// Gossip access control, encryption and failure detection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,9 +53,10 @@ impl Resolver<'_> {
     pub(super) fn gossip(&self) -> GossipSettings {
         let flag = |path, default| self.flag(path).unwrap_or(default);
         let options = Options::default();
+        self.check_verification();
         GossipSettings {
             key: self.gossip_key(),
-            keeps_keys: !flag("disable_keyring_file", self.is_dev),
+            keeps_keys: !flag("disable_keyring_file", self.is_in_memory()),
             options: Options {
                 verify_incoming: flag("encrypt_verify_incoming", options.verify_incoming),
                 verify_outgoing: flag("encrypt_verify_outgoing", options.verify_outgoing),
@@ -64,6 +66,20 @@ impl Resolver<'_> {
             watching: self.watching("gossip_lan", swim::Config::default()),
             reconnect_timeout: self.reconnect_timeout("reconnect_timeout"),
             own_reconnect_timeout: self.own_reconnect_timeout(),
+        }
+    }
+
+    /// Without a key nothing is encrypted, whatever these keys demand.
+    fn check_verification(&self) {
+        // The second is Consul's.
+        let has_keyring = ["gossip", "serf"].iter().any(|folder| self.has_stored(&format!("{folder}/{KEYRING_FILE}")));
+        if has_keyring || introduced::is_awaited(self.merged) {
+            return;
+        }
+        for entry in ["encrypt_verify_incoming", "encrypt_verify_outgoing"].iter().filter_map(|key| self.entry(key)) {
+            if !introduced::is_source(self.merged, entry) {
+                self.require(entry.key.path, "encrypt");
+            }
         }
     }
 
@@ -110,12 +126,7 @@ impl Resolver<'_> {
         const PATH: &str = "advertise_reconnect_timeout";
         let given = self.given_duration(PATH).filter(|given| *given != GoDuration(0))?;
         if self.is_server() {
-            const PROBLEM: &str = "only client agents have it; the servers go by their reconnect_timeout";
-            if self.may_be_alone() {
-                self.warn(PATH, format_args!("it has no effect: {PROBLEM}"));
-                return None;
-            }
-            self.report(PATH, PROBLEM);
+            self.report(PATH, "only client agents have it; the servers go by their reconnect_timeout");
         }
         Some(self.nearest(PATH, given, seconds(1)..=*RECONNECT_TIMEOUTS.end()).to_std())
     }

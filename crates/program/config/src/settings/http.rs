@@ -9,6 +9,7 @@ use quorate_http::tls::{TlsError, TlsFiles};
 use quorate_http::{Network, Origin, Terms};
 
 use super::resolver::{DAY, seconds};
+use super::self_signed::HTTPS;
 use super::tls::{Culprits, explained};
 use super::{Resolver, network};
 
@@ -92,8 +93,8 @@ impl Resolver<'_> {
     }
 
     pub(super) fn http_settings(&self, sockets: Vec<PathBuf>) -> HttpSettings {
-        let tls = self.server_files("tls.https");
-        let https = self.https(tls.is_some());
+        let tls = self.server_files("tls.https").or_else(|| self.without_certificate(&HTTPS));
+        let https = self.https();
         HttpSettings {
             sockets,
             socket_access: self.socket_access(),
@@ -119,13 +120,9 @@ impl Resolver<'_> {
         }
     }
 
-    fn https(&self, has_certificate: bool) -> Vec<SocketAddr> {
+    fn https(&self) -> Vec<SocketAddr> {
         // Consul's default is that there is none.
         let Some(port) = self.port("ports.https", 0) else { return Vec::new() };
-        if !has_certificate {
-            self.warn("ports.https", "nothing is served there without a certificate: tls.https.cert_file");
-            return Vec::new();
-        }
         let (ips, sockets) = self.clients("https");
         if self.text("addresses.https").is_some() && !sockets.is_empty() {
             self.report("addresses.https", "Unix sockets are served without TLS, by addresses.http");

@@ -39,25 +39,21 @@ impl Resolver<'_> {
         const WRITE_RATE: &str = "limits.request_limits.write_rate";
         let given = |path: &str| self.entry(path)?.value.as_f64().filter(|rate| *rate >= 0.0);
         let is_enforced = match self.text(MODE).unwrap_or_default() {
-            "disabled" => return RequestLimits::default(),
-            "" => {
-                for path in [READ_RATE, WRITE_RATE].into_iter().filter(|path| given(path).is_some()) {
-                    self.warn(path, format_args!("it has no effect without {MODE}"));
-                }
-                return RequestLimits::default();
-            }
-            _ if !self.is_server() => {
-                self.warn(MODE, "it has no effect on a client agent; see limits.rpc_rate");
-                return RequestLimits::default();
-            }
-            "enforcing" => true,
+            "" | "disabled" => return RequestLimits::default(),
+            // Consul's Helm chart writes the second.
+            "enforcing" | "enforce" => true,
             "permissive" => false,
-            // Not an error, since earlier releases started with any value.
             _ => {
-                self.warn(MODE, "it must be disabled, permissive or enforcing, so permissive is used");
+                self.report(MODE, "it must be disabled, permissive or enforcing");
                 false
             }
         };
+        if !self.is_server() && self.is_read("server") {
+            if given(READ_RATE).or(given(WRITE_RATE)).is_some() {
+                self.report(MODE, "only servers have these limits; on a client agent, use limits.rpc_rate");
+            }
+            return RequestLimits::default();
+        }
         let rate = |path: &str| {
             let rate = given(path)?;
             if rate == 0.0 && is_enforced {

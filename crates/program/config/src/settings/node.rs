@@ -28,12 +28,6 @@ impl Resolver<'_> {
             let wrong = |_| self.report("node_id", "it must be a UUID");
             uuid::Uuid::try_parse(id).map_err(wrong).ok()
         });
-        if self.flag("disable_host_node_id") == Some(false) {
-            self.warn(
-                "disable_host_node_id",
-                "node ids are random and kept in the data directory; the host's id is not used",
-            );
-        }
         NodeSettings { name, id, meta: self.node_meta() }
     }
 

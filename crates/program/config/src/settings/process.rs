@@ -100,11 +100,15 @@ const FACILITIES: &[&str] = &[
 
 impl Resolver<'_> {
     pub(super) fn process(&self) -> ProcessSettings {
+        const REJOIN_AGE: &str = "server_rejoin_age_max";
         // Leaving ends an agent's sessions, so each restart would make the database beside it read-only.
         let stays = self.is_server() || self.entry("failover.lease.database").is_some();
         let leave_on_terminate = self.flag("leave_on_terminate").unwrap_or(!stays);
         let skip_leave_on_interrupt = self.flag("skip_leave_on_interrupt").unwrap_or(stays);
-        let rejoin_age_max = self.time_limit("server_rejoin_age_max", hours(6)..=GoDuration(i64::MAX));
+        let rejoin_age_max = self.time_limit(REJOIN_AGE, GoDuration(0)..=GoDuration(i64::MAX));
+        if rejoin_age_max.is_some_and(|age| age < hours(6).to_std()) {
+            self.report(REJOIN_AGE, "it must be at least 6h");
+        }
         ProcessSettings {
             pid_file: self.text("pid_file").filter(|path| !path.is_empty()).map(PathBuf::from),
             leave_on_terminate,

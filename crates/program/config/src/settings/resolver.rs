@@ -57,11 +57,7 @@ impl<'a> Resolver<'a> {
 
     /// Notes an error about the value of a key.
     pub(super) fn report(&self, path: &str, problem: impl Display) {
-        if self.tolerates(path) {
-            self.warn(path, format_args!("{problem}; the value is ignored"));
-        } else {
-            self.add_error(self.finding(path, problem));
-        }
+        self.add_error(self.finding(path, problem));
     }
 
     /// Notes an error about an element of its list or a member of its map.
@@ -78,15 +74,6 @@ impl<'a> Resolver<'a> {
         if !errors.contains(&error) {
             errors.push(error);
         }
-    }
-
-    /// What `read` returns, unless it finds errors. Those become warnings that end with the consequence.
-    pub(super) fn or_warn<T>(&self, consequence: &str, read: impl FnOnce() -> T) -> Option<T> {
-        let before = self.findings.borrow().errors.len();
-        let value = read();
-        let errors = self.findings.borrow_mut().errors.split_off(before);
-        errors.iter().for_each(|error| self.add_warning(error.followed_by(consequence)));
-        errors.is_empty().then_some(value)
     }
 
     /// Notes a warning about the value of a key.

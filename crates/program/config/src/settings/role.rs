@@ -9,10 +9,22 @@ impl Resolver<'_> {
     /// Whether services that no file defines may have been registered through the API: with the running agent, or with
     /// an earlier one that saved them in the data directory.
     pub(super) fn may_have_registered(&self, purpose: Purpose) -> bool {
-        let has = |name| self.text("data_dir").is_some_and(|path| Path::new(path).join(name).exists());
         // The second is Consul's.
-        let kept = || has("agent") || has("services");
-        purpose == Purpose::Reload || (!self.is_dev && (!self.is_read("data_dir") || kept()))
+        let kept = || self.has_stored("agent") || self.has_stored("services");
+        purpose == Purpose::Reload || (!self.is_dev && !self.is_read("data_dir")) || kept()
+    }
+
+    pub(super) fn data_dir(&self) -> Option<&str> {
+        self.text("data_dir").filter(|path| !path.is_empty())
+    }
+
+    /// Whether the data directory has this file or directory.
+    pub(super) fn has_stored(&self, name: &str) -> bool {
+        self.data_dir().is_some_and(|path| Path::new(path).join(name).exists())
+    }
+
+    pub(super) fn is_in_memory(&self) -> bool {
+        self.is_dev && self.data_dir().is_none()
     }
 
     /// Whether it is a server, as with `-dev` it always is.
@@ -22,9 +34,8 @@ impl Resolver<'_> {
 
     /// Whether it is a server that may be a cluster of its own: it starts one alone, or may have done so earlier.
     pub(super) fn may_be_alone(&self) -> bool {
-        let has_formed = || self.text("data_dir").is_some_and(|path| Path::new(path).join("formed").exists());
         let starts_alone = match self.entry("bootstrap_expect").and_then(|entry| entry.value.as_i64()) {
-            None | Some(0) => self.is_on("bootstrap") || has_formed(),
+            None | Some(0) => self.is_on("bootstrap") || self.has_stored("formed"),
             Some(expected) => expected == 1,
         };
         self.is_dev || (self.is_server() && starts_alone)
@@ -68,14 +79,10 @@ impl Resolver<'_> {
 
     /// Where the data is.
     pub(super) fn mode(&self) -> Mode {
-        let data_dir = self.text("data_dir").filter(|path| !path.is_empty());
-        if self.is_dev {
-            if data_dir.is_some() {
-                self.warn("data_dir", "nothing is written there: -dev keeps everything in memory");
-            }
+        if self.is_in_memory() {
             return Mode::Dev;
         }
-        let Some(path) = data_dir else {
+        let Some(path) = self.data_dir() else {
             const MISSING: &str = "-data-dir (or \"data_dir\") is missing: the directory for the data";
             self.add_error(Finding::new(MISSING));
             return Mode::Dev;

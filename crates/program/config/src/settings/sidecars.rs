@@ -1,4 +1,4 @@
-//! How the agent registers proxies. Earlier releases accepted any range of ports, so a wrong one is only a warning.
+//! How the agent registers proxies.
 
 use std::ops::RangeInclusive;
 
@@ -20,28 +20,23 @@ impl Resolver<'_> {
     pub(super) fn sidecars(&self) -> MeshSettings {
         MeshSettings {
             is_enabled: self.is_server() && may_have_mesh(self.merged, self.is_dev),
-            sidecar_ports: self.port_range(SIDECAR_KEYS, MeshSettings::SIDECAR_PORTS, "each sidecar must name its own"),
-            expose_ports: self.port_range(EXPOSE_KEYS, MeshSettings::EXPOSE_PORTS, "checks bypass their proxies"),
+            sidecar_ports: self.port_range(SIDECAR_KEYS, MeshSettings::SIDECAR_PORTS),
+            expose_ports: self.port_range(EXPOSE_KEYS, MeshSettings::EXPOSE_PORTS),
             merges_defaults: self.flag("enable_central_service_config").unwrap_or(true),
         }
     }
 
-    /// `None` if the range is empty or starts at 0. The warning about an empty one names the `consequence`.
-    fn port_range(
-        &self,
-        [min, max]: [&'static str; 2],
-        default: RangeInclusive<u16>,
-        consequence: &str,
-    ) -> Option<RangeInclusive<u16>> {
+    /// `None` if either end is 0.
+    fn port_range(&self, [min, max]: [&'static str; 2], default: RangeInclusive<u16>) -> Option<RangeInclusive<u16>> {
         let port = |key, default: u16| {
             let given = self.entry(key).and_then(|entry| entry.value.as_i64()).unwrap_or(default.into());
             self.nearest(key, given.max(0), 0..=u16::MAX.into()) as u16
         };
         let first = port(min, *default.start());
         let last = port(max, *default.end());
-        if first > last {
+        if first > last && last > 0 {
             let key = if self.entry(min).is_some() { min } else { max };
-            self.warn(key, format_args!("there are no ports from {first} to {last}, so {consequence}"));
+            self.report(key, format_args!("there are no ports from {first} to {last}"));
         }
         (1..=last).contains(&first).then_some(first..=last)
     }

@@ -31,6 +31,11 @@ impl<'a> Resolver<'a> {
         TlsGroup { resolver: self, name }
     }
 
+    /// Whether a group names a certificate or its key, or gets them from the servers.
+    pub(super) fn has_certificate(&self, group: &'static str) -> bool {
+        ["cert_file", "key_file"].iter().any(|key| self.tls(group).file(key).is_some()) || self.enrols()
+    }
+
     /// The certificates and rules of HTTPS or gRPC; none without a certificate. One from the servers is used if none is
     /// configured.
     pub(super) fn server_files(&self, group: &'static str) -> Option<TlsFiles> {

@@ -1,6 +1,4 @@
 //! Whether the web UI is served, where, and from which files.
-//!
-//! What Consul refuses here is ignored with a warning, because earlier releases started with any value.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -46,7 +44,7 @@ impl Resolver<'_> {
         } else {
             return Some(parts.iter().fold("/".to_owned(), |path, part| path + part + "/"));
         };
-        self.warn(PATH, format_args!("{text:?} {problem}; /ui/ is used"));
+        self.report(PATH, format_args!("{text:?} {problem}"));
         None
     }
 
@@ -56,9 +54,9 @@ impl Resolver<'_> {
         for (name, url) in self.entry(PATH).and_then(|entry| entry.value.as_object()).into_iter().flatten() {
             let url = url.as_str().unwrap_or_default();
             if !is_name(name) || name.contains(char::is_uppercase) {
-                self.warn(PATH, format_args!("{name:?} is ignored: use only lower-case letters, digits, - and _"));
+                self.report(PATH, format_args!("{name:?}: use only lower-case letters, digits, - and _"));
             } else if !is_web_address(url) {
-                self.warn(PATH, format_args!("{name:?} is ignored: {url:?} is not an http or https URL"));
+                self.report(PATH, format_args!("{name:?}: {url:?} is not an http or https URL"));
             } else {
                 checked.insert(name.clone(), url.to_owned());
             }

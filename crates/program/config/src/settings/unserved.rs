@@ -1,4 +1,4 @@
-//! Unsupported keys: refused if ignoring them would drop a requested protection, otherwise warned about.
+//! Keys that are not served: refused or warned about, as their table says.
 
 use quorate_base::duration::GoDuration;
 use serde_json::Value;
@@ -20,7 +20,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// Refuses unsupported security settings, and warns about old names and keys that have no effect.
+    /// Refuses unsupported settings, and warns about old names and keys that have no effect.
     pub(super) fn treat_unserved(&self) {
         for entry in self.merged.values() {
             let no_effect = match entry.key.treatment {
@@ -28,9 +28,14 @@ impl Resolver<'_> {
                     self.add_error(Finding::of(entry, reason));
                     continue;
                 }
+                Treatment::RefusedUnless(value, reason) if !is_json(&entry.value, value) && entry.value != "" => {
+                    self.add_error(Finding::of(entry, reason));
+                    continue;
+                }
                 Treatment::NoEffectIf(value, _) if is_json(&entry.value, value) => None,
                 Treatment::NoEffectIf(_, why) | Treatment::WarnedThat(why) => Some(why),
-                Treatment::Served | Treatment::NoEffect | Treatment::Refused(_) | Treatment::Renamed(_) => None,
+                Treatment::Served | Treatment::NoEffect(_) | Treatment::Renamed(_) => None,
+                Treatment::Refused(_) | Treatment::RefusedUnless(..) => None,
             };
             let now = entry.key.path;
             let problem = match (no_effect, entry.old_name()) {

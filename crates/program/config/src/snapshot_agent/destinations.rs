@@ -25,19 +25,12 @@ pub(super) fn all(given: &Given, findings: &mut Findings) -> Vec<Destination> {
     let mut all = destinations(&mut Reader { values: &given.values, findings });
     for (origin, values) in &given.destinations {
         let found = destinations(&mut Reader { values, findings });
-        if found.is_empty() {
-            findings.warnings.push(Finding::about(origin, "skipped, because it has no path or bucket"));
+        if found.is_empty() && findings.errors.is_empty() {
+            findings.errors.push(Finding::about(origin, "it has no path or bucket"));
         }
         all.extend(found);
     }
-    if all.is_empty() && findings.errors.is_empty() {
-        // Whoever describes a destination does not mean the working directory.
-        let incomplete =
-            given.destinations.iter().map(|(origin, _)| Finding::about(origin, "it has no path or bucket"));
-        findings.errors.extend(incomplete);
-        for path in ["aws_storage.s3_region", "aws_storage.s3_endpoint", "aws_storage.access_key_id"] {
-            Reader { values: &given.values, findings }.refuse(path, "it needs a bucket");
-        }
+    if all.is_empty() {
         all.push(Destination::Directory(".".into()));
     }
     all
@@ -50,12 +43,15 @@ fn destinations(reader: &mut Reader<'_>) -> Vec<Destination> {
         if reader.text(key).is_some() {
             found.extend(read(reader));
         } else {
-            reader.warn_of_block(block, &format!("it has no effect without a {noun}"));
+            reader.refuse_block(block, &format!("it needs a {noun}"));
         }
     }
     if found.is_empty() {
         return Vec::from_iter(reader.text("local_storage.path").map(|path| Destination::Directory(path.into())));
     }
-    reader.warn("local_storage.path", "it has no effect beside a bucket; for both, use \"backup_destinations\"");
+    reader.refuse_block(
+        "local_storage.",
+        "nothing is saved there beside a bucket; for both, use \"backup_destinations\"",
+    );
     found
 }

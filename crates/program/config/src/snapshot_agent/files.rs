@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use quorate_base::spelling::did_you_mean;
 use quorate_hcl::{Kind, Member, Value};
 
 use super::keys::KEYS;
 use super::values::Values;
 use crate::entry::Origin;
-use crate::file;
 use crate::findings::{Finding, Findings};
-use crate::suggestions::nearest_of;
+use crate::shape::is_comment;
+use crate::{file, keys, suggestions};
 
 const DESTINATIONS: &str = "backup_destinations";
 const LOGIN_META: &str = "login.meta";
@@ -31,9 +32,13 @@ pub(super) fn read(paths: &[PathBuf], findings: &mut Findings) -> Given {
     let files: Vec<_> = paths.iter().flat_map(|path| file::read_values(path, file::Format::ByName, findings)).collect();
     for (path, values) in files {
         let mut walk = Walk { file: Arc::new(path), findings };
-        for block in values.members.iter().filter(|member| member.key.eq_ignore_ascii_case("snapshot_agent")) {
-            has_block = true;
-            walk.block("", &block.value, &mut given);
+        for Member { key, line, value, .. } in &values.members {
+            if key.eq_ignore_ascii_case("snapshot_agent") {
+                has_block = true;
+                walk.block("", value, &mut given);
+            } else if keys::find(key).is_none() && !keys::is_group(key) && !is_comment(key) {
+                walk.refuse(*line, format!("unknown key {key:?}{}", suggestions::at_top(key)));
+            }
         }
     }
     if !paths.is_empty() && !has_block && findings.errors.is_empty() {
@@ -92,11 +97,6 @@ impl Walk<'_> {
                 other => self.refuse(element.line, format!("expected a block, but found {}", other.name())),
             }
         }
-        for Member { key, line, earlier_line, .. } in members.iter().copied() {
-            let replaces =
-                |earlier| Finding::at(&self.file, *line, format!("{key:?} replaces the one in line {earlier}"));
-            self.findings.warnings.extend(earlier_line.map(replaces));
-        }
         members
     }
 
@@ -115,7 +115,7 @@ impl Walk<'_> {
     }
 
     fn unknown(&mut self, line: usize, path: &str, known: impl Iterator<Item = &'static str>) {
-        let hint = nearest_of(path, known).map(|near| format!("; did you mean {near:?}?")).unwrap_or_default();
+        let hint = did_you_mean(path, known);
         self.refuse(line, format!("unknown key {path:?}{hint}"));
     }
 

@@ -85,11 +85,12 @@ impl Reader<'_> {
         self.findings.warnings.extend(self.values.0.get(path).map(|(_, origin)| Finding::about(origin, problem)));
     }
 
-    /// Warns of each key with this prefix, except switches that are off.
-    pub(super) fn warn_of_block(&mut self, prefix: &str, problem: &str) {
+    /// Refuses each key with this prefix, unless it has the value from Consul's sample file, which lists all blocks.
+    pub(super) fn refuse_block(&mut self, prefix: &str, problem: &str) {
+        const SAMPLE_VALUES: [&str; 4] = ["false", "consul-snapshot", "AZUREPUBLICCLOUD", "."];
         for (path, (text, _)) in &self.values.0 {
-            if path.starts_with(prefix) && text != "false" {
-                self.warn(path, problem);
+            if path.starts_with(prefix) && !SAMPLE_VALUES.contains(&text.as_str()) {
+                self.refuse(path, problem);
             }
         }
     }

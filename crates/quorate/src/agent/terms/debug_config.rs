@@ -11,7 +11,6 @@ use quorate_cloud::join::Query;
 use serde_json::{Value, json};
 
 use quorate_config::Settings;
-use quorate_config::settings::Mode;
 
 /// The port of a listener that is switched off.
 const NO_PORT: i32 = -1;
@@ -75,7 +74,7 @@ fn dns(settings: &Settings) -> Entries {
 fn cluster(settings: &Settings) -> Entries {
     let cluster = &settings.cluster;
     // As in Consul, expecting one server is the same as `bootstrap`.
-    let expected = if cluster.is_server && settings.mode != Mode::Dev { cluster.servers_expected } else { 0 };
+    let expected = if cluster.is_server && !settings.is_dev { cluster.servers_expected } else { 0 };
     let mut entries = vec![
         ("Bootstrap", json!(expected == 1)),
         ("BootstrapExpect", json!(if expected == 1 { 0 } else { expected })),

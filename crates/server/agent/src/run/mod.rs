@@ -62,7 +62,8 @@ impl Runner {
     /// A runner that asks `catalog` about aliases of other nodes.
     pub fn new(settings: Arc<Settings>, host: Host, catalog: Arc<dyn Catalog>) -> Self {
         let guard = settings.is_guarded.then(Arc::default);
-        Self { settings: ArcSwap::new(settings), guard, host, catalog, tls: tls::TlsConfigs::default() }
+        let tls = tls::TlsConfigs::new(settings.check_tls.clone());
+        Self { settings: ArcSwap::new(settings), guard, host, catalog, tls }
     }
 
     /// The guard that kills scripts if the agent is killed, for other code that runs scripts.

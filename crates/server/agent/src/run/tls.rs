@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 pub(super) use quorate_tls::NO_TLS;
-use quorate_tls::{Roots, Setup, Trust, describe, tls_error};
+use quorate_tls::{Client, Roots, Setup, Trust, describe, tls_error};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
@@ -11,6 +11,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use crate::definition::Tls;
+use crate::settings::AgentTls;
 
 /// The protocol to negotiate in the TLS handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,13 +27,29 @@ pub(super) enum Alpn {
 pub(crate) struct TlsConfigs {
     /// By protocol, then by whether certificates are accepted without verifying.
     made: [[OnceLock<Arc<ClientConfig>>; 2]; 2],
+    /// The agent's own TLS, if checks use it. Its certificate may be renewed, so such configurations are not kept.
+    of_agent: Option<AgentTls>,
+    machine_roots: OnceLock<Arc<Roots>>,
 }
 
 impl TlsConfigs {
+    pub(super) fn new(of_agent: Option<AgentTls>) -> Self {
+        Self { of_agent, ..Self::default() }
+    }
+
     fn get(&self, alpn: Alpn, skip_verify: bool) -> Arc<ClientConfig> {
+        let trust = |own_roots: Option<Arc<Roots>>| match skip_verify {
+            true => Trust::Anybody,
+            false => {
+                Trust::Verified(own_roots.unwrap_or_else(|| self.machine_roots.get_or_init(|| roots().into()).clone()))
+            }
+        };
+        if let Some(of_agent) = &self.of_agent {
+            let Client { setup, roots, own } = (of_agent.current)();
+            return Arc::new(with_alpn(alpn, setup.client(trust(Some(roots).filter(|roots| !roots.is_empty())), own)));
+        }
         let slot = &self.made[usize::from(alpn == Alpn::Http2)][usize::from(skip_verify)];
-        let trust = || if skip_verify { Trust::Anybody } else { Trust::Verified(roots().into()) };
-        slot.get_or_init(|| Arc::new(config(alpn, trust()))).clone()
+        slot.get_or_init(|| Arc::new(config(alpn, trust(None)))).clone()
     }
 
     /// Makes a handshake with a server whose name is `host`, unless the check names a different one.
@@ -43,7 +60,8 @@ impl TlsConfigs {
         tls: &Tls,
         alpn: Alpn,
     ) -> Result<TlsStream<TcpStream>, String> {
-        let name = if tls.server_name.is_empty() { host } else { &tls.server_name };
+        let usual = self.of_agent.as_ref().and_then(|own| own.server_name.as_deref()).unwrap_or(host);
+        let name = if tls.server_name.is_empty() { usual } else { &tls.server_name };
         let name = ServerName::try_from(name.to_owned()).map_err(|_| format!("tls: {name:?} is not a server name"))?;
         let connector = TlsConnector::from(self.get(alpn, tls.skip_verify));
         connector.connect(name, stream).await.map_err(|error| words(&error))
@@ -67,7 +85,10 @@ fn words(error: &std::io::Error) -> String {
 }
 
 fn config(alpn: Alpn, trust: Trust) -> ClientConfig {
-    let mut config = Setup::default().client(trust, None);
+    with_alpn(alpn, Setup::default().client(trust, None))
+}
+
+fn with_alpn(alpn: Alpn, mut config: ClientConfig) -> ClientConfig {
     if alpn == Alpn::Http2 {
         config.alpn_protocols = vec![b"h2".to_vec()];
     }

@@ -111,7 +111,10 @@ fn config(old: &Merged, running: &Running, servers: u8) -> (Value, Vec<String>) 
             }
             Treatment::Served => set(key, entry.value.clone()),
             Treatment::WarnedThat(why) | Treatment::Refused(why) => remarks.push(format!("Left out {key}: {why}.")),
-            Treatment::NoEffect | Treatment::NoEffectIf(..) | Treatment::Renamed(_) => {}
+            Treatment::NoEffect(_)
+            | Treatment::NoEffectIf(..)
+            | Treatment::RefusedUnless(..)
+            | Treatment::Renamed(_) => {}
         }
         let is_tls_file = ["ca_file", "ca_path", "cert_file", "key_file"].iter().any(|end| key.ends_with(end));
         if is_tls_file && let Some(path) = entry.value.as_str() {

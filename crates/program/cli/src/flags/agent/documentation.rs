@@ -54,10 +54,11 @@ fn status(key: &Key) -> Option<String> {
     Some(match key.treatment {
         Treatment::Served => return None,
         Treatment::WarnedThat(why) => format!("ignored with a warning: {why}"),
-        Treatment::NoEffect => "accepted; has no effect".to_owned(),
+        Treatment::NoEffect(why) => format!("ignored: {why}"),
         Treatment::NoEffectIf(value, why) => format!("ignored, with a warning unless it is `{value}`: {why}"),
         Treatment::Renamed(now) => format!("old name of `{now}`"),
-        Treatment::Refused(why) => format!("refused unless it is false or empty: {why}"),
+        Treatment::Refused(why) => format!("**refused** unless it is false or empty: {why}"),
+        Treatment::RefusedUnless(value, why) => format!("**refused** unless it is `{value}`: {why}"),
     })
 }
 
@@ -89,7 +90,8 @@ fn documentation_lists_every_key() {
     assert!(meanings.is_empty(), "keys.txt has keys that are not supported: {:?}", meanings.keys());
     let expected = format!(
         "{before}{MARK}\n{supported}\n## Keys in Consul's files\n\n\
-         These are known only so that files for Consul load, or fail with a reason.\n\n{others}"
+         These are known only so that files for Consul load, or fail with a reason. A key is ignored only if it changes\n\
+         neither safety nor results.\n\n{others}"
     );
     quorate_transcript::settle(&path, &expected);
 }

@@ -1,4 +1,4 @@
-//! The keys of orchestrator that change nothing here, by the reason. Their values are not looked at.
+//! The keys of orchestrator that change neither safety nor results, by the reason. Their values are not looked at.
 
 use super::Fate::NoEffect;
 use super::{Kind, Setting, key};
@@ -28,24 +28,21 @@ static REASONS: &[(&str, &str)] = &[
         "the agent's own keys say what is logged: log_level, log_file, enable_syslog",
         "Debug EnableSyslog DeadInstanceDiscoveryLogsEnabled EnableDiscoveryFiltersLogs",
     ),
-    (
-        "the audit is always kept, in the replicated state and with a bound",
-        "AuditLogFile AuditToSyslog AuditToBackendDB AuditPurgeDays",
-    ),
+    ("the audit is always kept, in the replicated state and with a bound", "AuditToBackendDB AuditPurgeDays"),
     (
         "metrics are those of the agent: telemetry",
-        "GraphiteAddr GraphitePath GraphiteConvertHostnameDotsToUnderscores GraphitePollSeconds
+        "GraphitePath GraphiteConvertHostnameDotsToUnderscores GraphitePollSeconds
          DiscoveryQueueMaxStatisticsSize DiscoveryCollectionRetentionSeconds",
     ),
     (
-        "orchestrator-agent is not supported",
-        "ServeAgentsHttp AgentsServerPort AgentsUseSSL AgentsUseMutualTLS AgentSSLSkipVerify AgentSSLPrivateKeyFile
+        "it needs ServeAgentsHttp, which is refused",
+        "AgentsServerPort AgentsUseSSL AgentsUseMutualTLS AgentSSLSkipVerify AgentSSLPrivateKeyFile
          AgentSSLCertFile AgentSSLCAFile AgentSSLValidOUs AgentPollMinutes UnseenAgentForgetHours
          StaleSeedFailMinutes SeedAcceptableBytesDiff SeedWaitSecondsBeforeSend",
     ),
     (
-        "there is no Pseudo-GTID, so replicas need real GTIDs to be moved freely",
-        "AutoPseudoGTID PseudoGTIDPattern PseudoGTIDPatternIsFixedSubstring PseudoGTIDMonotonicHint
+        "it needs AutoPseudoGTID or PseudoGTIDPattern, which are refused",
+        "PseudoGTIDPatternIsFixedSubstring PseudoGTIDMonotonicHint
          DetectPseudoGTIDQuery BinlogEventsChunkSize SkipBinlogEventsContaining",
     ),
     ("binlog servers are not supported", "SkipMaxScaleCheck SkipBinlogServerUnresolveCheck"),
@@ -74,20 +71,19 @@ static REASONS: &[(&str, &str)] = &[
     ),
     (
         "a server's name is not looked up in DNS, except to connect; see database.naming",
-        "HostnameResolveMethod ExpiryHostnameResolvesMinutes RejectHostnameResolvePattern SupportFuzzyPoolHostnames",
+        "ExpiryHostnameResolvesMinutes RejectHostnameResolvePattern SupportFuzzyPoolHostnames",
     ),
     (
-        "the answers of the API have no such setting",
-        "ProblemIgnoreHostnameFilters OSCIgnoreHostnameFilters ReduceReplicationAnalysisCount
+        "it only shortens or labels the messages of the API",
+        "ReduceReplicationAnalysisCount
          PrependMessagesWithOrcIdentity CustomOrcIdentity",
     ),
-    ("past topologies are not kept", "SnapshotTopologiesIntervalHours"),
     (
         "a failure is confirmed by a majority of observers, at their own pace",
-        "ExpectFailureAnalysisConcensus FailureDetectionPeriodBlockMinutes ReasonableLockedSemiSyncMasterSeconds",
+        "ExpectFailureAnalysisConcensus FailureDetectionPeriodBlockMinutes",
     ),
     (
-        "the steps of a recovery have no such setting",
+        "a recovery always detaches the new primary and marks lost servers, and waits for no replica that lags",
         "MasterFailoverLostInstancesDowntimeMinutes MasterFailoverDetachSlaveMasterHost
          MasterFailoverDetachReplicaMasterHost PostponeSlaveRecoveryOnLagMinutes PostponeReplicaRecoveryOnLagMinutes",
     ),
@@ -97,6 +93,6 @@ static REASONS: &[(&str, &str)] = &[
          ReadLongRunningQueries DiscoveryPollSeconds ActiveNodeExpireSeconds AuditPageSize
          SlaveStartPostWaitMilliseconds MySQLTopologyMaxPoolConnections MaintenancePurgeDays MaintenanceExpireMinutes
          HttpTimeoutSeconds AgentAutoDiscover PseudoGTIDCoordinatesHistoryHeuristicMinutes
-         PseudoGTIDPreferIndependentMultiMatch MaxOutdatedKeysToShow",
+         PseudoGTIDPreferIndependentMultiMatch MaxOutdatedKeysToShow StatusSimpleHealth",
     ),
 ];

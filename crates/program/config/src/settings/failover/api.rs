@@ -58,6 +58,7 @@ impl Block<'_, '_> {
         const VERIFY: &str = "api.verify_incoming";
         let file = |key| self.text(key).map(PathBuf::from);
         if !self.flag("api.tls", false) {
+            ["api.ca_file", "api.cert_file", "api.key_file"].iter().for_each(|key| self.require(key, "api.tls"));
             if self.flag(VERIFY, false) {
                 self.report(VERIFY, "it needs api.tls");
             } else if self.text("api.cert_file").is_some() {

@@ -25,6 +25,11 @@ impl<'a> Block<'_, 'a> {
         self.0.warn(&path(key), problem);
     }
 
+    /// Refuses a key that asks for something, if its switch is missing.
+    pub(super) fn require(self, key: &str, switch: &str) {
+        self.0.require(&path(key), &path(switch));
+    }
+
     /// Whether the key is given, even as an empty text.
     pub(super) fn has(self, key: &str) -> bool {
         self.0.entry(&path(key)).is_some()

@@ -31,8 +31,7 @@ impl Block<'_, '_> {
     pub(super) fn consul(self) -> Option<ConsulSettings> {
         let is_set = |key: &&str| self.0.entry(&path(key)).is_some_and(|entry| asks(&entry.value));
         let Some(address) = self.text(ADDRESS) else {
-            let others = [TOKEN, DATACENTER, EVERYWHERE].into_iter().chain(TLS_KEYS);
-            others.filter(is_set).for_each(|key| self.warn(key, "it has no effect without consul.address"));
+            [TOKEN, DATACENTER, EVERYWHERE].into_iter().chain(TLS_KEYS).for_each(|key| self.require(key, ADDRESS));
             return None;
         };
         if address.contains('@') {

@@ -82,6 +82,7 @@ impl Block<'_, '_> {
         const CHAIN: &str = "database.cert_file";
         const KEY: &str = "database.key_file";
         let mode = self.choice("database.tls", TLS_MODES).unwrap_or_default();
+        self.require(AUTHORITIES, "database.tls");
         if self.text(AUTHORITIES).is_some() && mode != TlsMode::Verified {
             self.warn(AUTHORITIES, "certificates are checked only with database.tls = \"verified\"");
         }

@@ -52,6 +52,7 @@ impl Block<'_, '_> {
                 .has("promotion_loss_max")
                 .then(|| self.number("promotion_loss_max", 0, 0..=i64::MAX) as u64),
             promotion_lag_max_s: Some(seconds("promotion_lag_max", 0)).filter(|seconds| *seconds > 0),
+            promotes_only_co_primary: self.flag("promote_only_co_primary", default.promotes_only_co_primary),
             reach: self.choice("reach", REACHES).unwrap_or(default.reach),
             drain_patience_ms: timing("drain_patience", default.drain_patience_ms),
             kills_blockers: self.flag("kill_blockers", default.kills_blockers),
