@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_base::duration::GoDuration;
 use serde::{Deserialize, Serialize};
 
-use crate::wire::{duration, duration_text, is_false, is_zero};
+use crate::wire::{duration_text, is_false, is_zero, readable_duration};
 
 /// Declares a type of check with its own fields and those that all checks have.
 macro_rules! check_definition {
@@ -87,24 +87,32 @@ macro_rules! check_definition {
             /// Your program reports the status. Without a report for this long, the check turns critical.
             #[serde(
                 rename = "TTL",
-                deserialize_with = "duration",
+                deserialize_with = "readable_duration",
                 serialize_with = "duration_text",
                 skip_serializing_if = "is_zero"
             )]
             #[cfg_attr(feature = "schema", schemars(with = "crate::schema::Duration"))]
             pub ttl: GoDuration,
             /// The pause between two runs. Required, except with `TTL` or an alias.
-            #[serde(deserialize_with = "duration", serialize_with = "duration_text", skip_serializing_if = "is_zero")]
+            #[serde(
+                deserialize_with = "readable_duration",
+                serialize_with = "duration_text",
+                skip_serializing_if = "is_zero"
+            )]
             #[cfg_attr(feature = "schema", schemars(with = "crate::schema::Duration"))]
             pub interval: GoDuration,
             /// How long a run may take: by default 30 s for a command, and 10 s for others.
-            #[serde(deserialize_with = "duration", serialize_with = "duration_text", skip_serializing_if = "is_zero")]
+            #[serde(
+                deserialize_with = "readable_duration",
+                serialize_with = "duration_text",
+                skip_serializing_if = "is_zero"
+            )]
             #[cfg_attr(feature = "schema", schemars(with = "crate::schema::Duration"))]
             pub timeout: GoDuration,
             /// Removes the instance once the check has been critical for this long; at least 1 minute.
             #[serde(
                 alias = "deregister_critical_service_after",
-                deserialize_with = "duration",
+                deserialize_with = "readable_duration",
                 serialize_with = "duration_text",
                 skip_serializing_if = "is_zero"
             )]

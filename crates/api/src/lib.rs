@@ -45,6 +45,7 @@ mod check_definition;
 #[cfg(feature = "schema")]
 mod schema;
 mod service;
+mod sole_check;
 mod time;
 mod wire;
 

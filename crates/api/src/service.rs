@@ -222,7 +222,11 @@ pub struct ServiceDefinition {
     #[serde(skip_serializing_if = "String::is_empty")]
     pub socket_path: String,
     /// A health check.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(
+        deserialize_with = "crate::sole_check::deserialize",
+        serialize_with = "crate::sole_check::serialize",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub check: Option<ServiceCheckDefinition>,
     /// More health checks.
     #[serde(skip_serializing_if = "Vec::is_empty")]

@@ -1,5 +1,7 @@
 //! Converts definitions from the API's types to the agent's, validated as Consul 1.13.9 does and with its messages.
+//! New checks must also pass `effective`.
 
+mod effective;
 mod mesh;
 pub(crate) mod sidecar;
 
@@ -11,6 +13,7 @@ use quorate_mesh::services;
 use quorate_protocol::validate;
 use quorate_state::{CheckStatus, Service, ServiceAddress, validate_meta, validate_tags};
 
+pub use self::effective::validate_for_catalog;
 use crate::definition::*;
 use crate::error::DefinitionError;
 
@@ -22,13 +25,25 @@ impl TryFrom<api::ServiceDefinition> for ServiceDefinition {
     type Error = DefinitionError;
 
     fn try_from(body: api::ServiceDefinition) -> Result<Self, DefinitionError> {
-        validate::service_names(&body.id, &body.name).map_err(wrong)?;
-        body.check.iter().chain(&body.checks).try_for_each(|check| limit_headers(&check.header))?;
-        Self::of_stored(body)
+        let own = effective::service(&body);
+        let definition = Self::within_limits(body)?;
+        own?;
+        if let Some(sidecar) = &definition.sidecar {
+            effective::service(&sidecar.body)
+                .map_err(|problem| wrong(format!("Invalid check in sidecar_service: {problem}")))?;
+        }
+        Ok(definition)
     }
 }
 
 impl ServiceDefinition {
+    /// Converts a definition whose names and headers must be within today's limits.
+    pub(crate) fn within_limits(body: api::ServiceDefinition) -> Result<Self, DefinitionError> {
+        validate::service_names(&body.id, &body.name).map_err(wrong)?;
+        body.check.iter().chain(&body.checks).try_for_each(|check| limit_headers(&check.header))?;
+        Self::of_stored(body)
+    }
+
     /// Converts a stored definition. Earlier releases had no limit on its names and headers.
     pub(crate) fn of_stored(mut body: api::ServiceDefinition) -> Result<Self, DefinitionError> {
         if body.name.is_empty() {
@@ -104,7 +119,10 @@ impl TryFrom<api::AgentCheckDefinition> for CheckDefinition {
 
     fn try_from(body: api::AgentCheckDefinition) -> Result<Self, DefinitionError> {
         limit_headers(&body.header)?;
-        Self::of_stored(body)
+        let effective = effective::check(&body);
+        let definition = Self::of_stored(body)?;
+        effective?;
+        Ok(definition)
     }
 }
 
@@ -206,7 +224,7 @@ fn validate(check: &api::AgentCheckDefinition) -> Result<(), String> {
     Ok(())
 }
 
-/// Converts a valid check. If it names several things to do, the first in Consul's order counts.
+/// Converts a valid check. If a stored one names several things to do, the first in Consul's order counts.
 fn converted(body: api::AgentCheckDefinition) -> CheckDefinition {
     let count = |given: i64| u32::try_from(given.max(0)).unwrap_or(u32::MAX);
     let critical = count(body.failures_before_critical);
@@ -293,7 +311,7 @@ mod tests {
         ServiceDefinition::try_from(body).map_or_else(|error| error.to_string(), |_| "accepted".to_owned())
     }
 
-    fn check_error(json: &str) -> String {
+    pub(super) fn check_error(json: &str) -> String {
         let body: api::AgentCheckDefinition = go_json::from_slice(json.as_bytes()).unwrap();
         CheckDefinition::try_from(body).map_or_else(|error| error.to_string(), |_| "accepted".to_owned())
     }
@@ -320,10 +338,8 @@ mod tests {
         let order = "Invalid check: FailuresBeforeWarning can't be higher than FailuresBeforeCritical";
         for (more, words) in [
             (r#""HTTP":"x","Interval":"1s","AliasService":"y""#, alias),
-            (r#""Interval":"1s","AliasService":"y""#, "accepted"),
             (r#""TTL":"1s","FailuresBeforeWarning":3"#, order),
             (r#""TTL":"1s","FailuresBeforeCritical":-2"#, order),
-            (r#""TTL":"1s","FailuresBeforeWarning":-1"#, "accepted"),
             (r#""TTL":"1s","FailuresBeforeWarning":3,"FailuresBeforeCritical":3"#, "accepted"),
         ] {
             assert_eq!(check_error(&format!(r#"{{"Name":"c",{more}}}"#)), words, "{more}");

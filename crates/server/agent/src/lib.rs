@@ -28,6 +28,7 @@ pub mod store;
 mod url;
 
 pub use agent::{Agent, Refused};
+pub use convert::validate_for_catalog;
 pub use definition::{
     Alias, Check, CheckDefinition, Docker, Grpc, Http, SIDECAR_SUFFIX, ServiceDefinition, Sidecar, Source, Target,
     Thresholds, Tls,

@@ -280,16 +280,25 @@ def services_are_deregistered(both):
 
 
 @case
+def parts_of_checks_without_effect(both):
+    tcp = {"TCP": NOBODY, "Interval": "10m"}
+    for check in ({"TTL": "0s"}, {**tcp, "HTTP": f"http://{NOBODY}/"}, {**tcp, "Method": "PUT"}, {**tcp, "Timeout": "-1s"}):
+        register(both, Name="part", Check=check)
+    register(both, Name="twice", Checks=[{"CheckID": "dup", "TTL": "5s"}, {"CheckID": "dup", "TTL": "6s"}])
+    both.put(CHECK, {"Name": "alias", "AliasService": "part", "Interval": "5s"})
+
+
+@case
 def ids_and_names_of_checks(both):
     register(both, Name="one", Check={"TTL": "30s"})
     register(both, Name="many", ID="m1", Tags=["t"], Check={"TTL": "30s"}, Checks=[{"TTL": "20s", "Name": "n2"}, {"TTL": "1m"}])
     register(both, Name="named", Checks=[{"CheckID": "cid", "Name": "cname", "TCP": NOBODY, "interval": "10m", "Notes": "n"}])
     register(both, Name="none", Check={})
-    register(both, Name="twice", Checks=[{"CheckID": "dup", "TTL": "5s"}, {"CheckID": "dup", "TTL": "6s", "Name": "last"}])
+    register(both, Name="single", Checks=[{"CheckID": "dup", "TTL": "6s", "Name": "last"}])
     both.put(CHECK, {"Name": "of the node", "TTL": "15s"})
     both.put(CHECK, {"ID": "c", "Name": "of a service", "TTL": "15s", "ServiceID": "m1", "Status": "passing", "Notes": "y"})
     both.put(CHECK, '{"id":"snake","name":"s","service_id":"one","ttl":"1m","deregister_critical_service_after":"1m"}')
-    both.put(CHECK, {"Name": "alias", "AliasService": "one", "Interval": "5s"})
+    both.put(CHECK, {"Name": "alias", "AliasService": "one"})
     both.get("/v1/agent/checks", select=lambda body: {k: v for k, v in body.items() if k != "alias"})
     checks = ["service:one", "service:m1:1", "service:m1:2", "service:m1:3", "cid", "dup", "of the node", "c", "snake"]
     both.get(f"/v1/health/node/{both.own_node()}", until=synced([], [*checks, "alias"]), select=lambda body: len(body))
@@ -518,11 +527,13 @@ def checks_in_every_spelling(both):
         "tcp": {"TCP": NOBODY, "SuccessBeforePassing": 1, "FailuresBeforeWarning": 1, "FailuresBeforeCritical": 2},
         "after": {"UDP": NOBODY, "DeregisterCriticalServiceAfter": "90m", "Notes": "n", "OutputMaxSize": 5},
     }
+    register(both, Name="checked")
+    fields["after"]["ServiceID"] = "checked"
     for name, kind in fields.items():
         both.put(CHECK, {"ID": name, "Name": name, "Interval": "10m", "Timeout": "2s", **kind})
         both.put(CHECK, {"id": f"{name} low", **{field.lower(): value for field, value in {"Name": name, "Interval": "10m", **kind}.items()}})
     snake = {"id": "snake", "name": "snake", "http": f"https://{NOBODY}/", "interval": "10m", "tls_skip_verify": True}
-    both.put(CHECK, {**snake, "tls_server_name": "n", "deregister_critical_service_after": "90m"})
+    both.put(CHECK, {**snake, "tls_server_name": "n", "service_id": "checked", "deregister_critical_service_after": "90m"})
     both.put(CHECK, {"id": "snake grpc", "name": "s", "grpc": NOBODY, "grpc_use_tls": True, "interval": "10m"})
     both.put(CHECK, {"id": "snake h2", "name": "s", "h2ping": NOBODY, "h2ping_use_tls": False, "interval": "10m"})
     for wrong in ["success_before_passing", "disable_redirects", "output_max_size", "failures_before_critical"]:

@@ -38,6 +38,9 @@ pub(super) fn registration(body: api::Registration) -> Result<state::Registratio
     let settings = service.iter().try_for_each(|service| parts::check_settings(&service.proxy));
     settings.map_err(|error| Refused::bad_request(error.to_string()))?;
     service.iter().try_for_each(validate_service).map_err(Refused::internal)?;
+    for definition in body.check.iter().chain(&body.checks).filter_map(|check| check.definition.part().ok()) {
+        quorate_agent::validate_for_catalog(definition).map_err(|error| Refused::bad_request(error.0))?;
+    }
     let checks = body.check.into_iter().chain(body.checks);
     Ok(state::Registration {
         skip_node_update: body.skip_node_update,

@@ -85,7 +85,7 @@ impl Sidecar {
 
     /// The proxy at a port.
     pub(crate) fn definition(&self, port: i64) -> Result<ServiceDefinition, DefinitionError> {
-        Ok(ServiceDefinition { is_sidecar: true, ..self.body(port).try_into()? })
+        Ok(ServiceDefinition { is_sidecar: true, ..ServiceDefinition::within_limits(self.body(port))? })
     }
 }
 

@@ -49,7 +49,7 @@ fn service(mut file: Value) -> Decoded {
     }
     let body = go_json::from_slice(stored.to_string().as_bytes())?;
     let body = api::ServiceDefinition { name, token: text(&file["Token"]), ..body };
-    let service = ServiceDefinition::try_from(body.clone())?.service;
+    let service = ServiceDefinition::within_limits(body.clone())?.service;
     let mut records = vec![Record::Service(Box::new(body))];
     if file["LocallyRegisteredAsSidecar"] == true {
         let state = ProxyState { sidecar_port: Some(service.port), merge: None };
@@ -71,7 +71,7 @@ fn check(file: &Value) -> Decoded {
     // Only a check that was registered alone shows `0s` for these.
     let is_of_service = !service_id.is_empty() && (shown["Interval"].is_null() || shown["Timeout"].is_null());
     let definition = api::AgentCheckDefinition { id, name, notes, service_id, token, ..how.into() };
-    CheckDefinition::try_from(definition.clone())?;
+    CheckDefinition::of_stored(definition.clone())?;
     Ok(vec![Record::Check { definition: Box::new(definition), is_of_service }])
 }
 
