@@ -67,14 +67,6 @@ fn a_flag_after_an_argument_gets_a_warning() {
 }
 
 #[test]
-fn a_misspelled_rule_gets_a_warning() {
-    let agent = Agent::start_in_memory(&[]);
-    let (_, _, errors) =
-        agent.outcome(&["acl", "policy", "create", "-name=a", r#"-rules=keys "a" { policy = "deny" }"#]);
-    assert!(errors.contains("\"keys\" is unknown here and has no effect"), "{errors}");
-}
-
-#[test]
 fn keys_move_from_one_server_to_another() {
     let scratch = Scratch::new("move");
     let from = Agent::start_in_memory(&[]);

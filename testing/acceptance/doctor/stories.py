@@ -10,6 +10,7 @@ import subprocess
 import time
 
 from commands import the_commands_in_remedies_work_as_typed
+from invalid import restored_acl_entries_that_cannot_work_are_named
 from lib import tools
 from lib.agents import wait_until
 from lib.checks import same
@@ -477,6 +478,7 @@ ALL = [
     a_disk_slows_down_and_hangs,
     a_certificate_runs_out,
     an_open_server_is_secured_step_by_step,
+    restored_acl_entries_that_cannot_work_are_named,
     a_secondary_loses_its_replication_token,
     a_development_agent_has_only_a_note,
     the_servers_of_consul_are_not_taken_for_healthy,

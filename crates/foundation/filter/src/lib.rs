@@ -45,7 +45,7 @@ pub use compile::COMPILED_BYTES_MAX;
 pub use error::FilterError;
 pub use select::{FieldValue, Records, Select};
 
-use predicate::Predicate;
+use predicate::{Missing, Predicate};
 use syntax_error::invalid_encoding;
 
 /// The longest filter: as long as the target of a request may be.
@@ -89,7 +89,21 @@ impl Filter {
 
     /// Whether a result matches. Fails if that would take more than the remaining budget.
     pub fn matches(&self, result: &impl Select, budget: &mut Budget) -> Result<bool, OverBudget> {
-        self.predicate.holds(result, budget)
+        self.predicate.holds(result, Missing::AsInConsul, budget)
+    }
+
+    /// Like [`Self::matches`], for decisions about access. A comparison with a value that its map lacks never helps a
+    /// result to match, negated or not. `is empty`, and `in` on the map itself, are how to ask for a missing value.
+    pub fn matches_for_certain(&self, result: &impl Select, budget: &mut Budget) -> Result<bool, OverBudget> {
+        self.predicate.holds(result, Missing::Yields(false), budget)
+    }
+
+    /// The keys that it looks for in the maps at the top of a result, each with its map's name: `("Meta", "a")` for both
+    /// `Meta.a == 1` and `a in Meta`.
+    pub fn keys(&self) -> Vec<(&'static str, String)> {
+        let mut keys = Vec::new();
+        self.predicate.collect_keys(&mut keys);
+        keys
     }
 
     /// Roughly how many bytes the filter takes, including what its patterns need while they run.
@@ -129,6 +143,11 @@ impl Pattern {
     pub fn groups<'t>(&self, text: &'t str) -> Vec<&'t str> {
         let Some(groups) = self.0.regex.captures(text.as_bytes()) else { return Vec::new() };
         groups.iter().map(|group| group.and_then(|group| text.get(group.range())).unwrap_or("")).collect()
+    }
+
+    /// How many texts [`Self::groups`] returns if there is a match.
+    pub fn group_count(&self) -> usize {
+        self.0.regex.captures_len()
     }
 
     /// Roughly how many bytes it takes while it finds groups. The time for that grows in proportion.

@@ -60,13 +60,47 @@ pub(crate) enum PlaceTest {
     Empty,
 }
 
+/// The outcome of a comparison with a value that its map lacks. Such a value always is empty.
+#[derive(Clone, Copy)]
+pub(crate) enum Missing {
+    /// It equals nothing and contains nothing. It both matches and does not match every pattern.
+    AsInConsul,
+    /// Every comparison has this outcome, negated or not.
+    Yields(bool),
+}
+
+impl Missing {
+    /// What makes the same difference to the whole filter from inside a `not`.
+    fn inverted(self) -> Self {
+        match self {
+            Self::AsInConsul => self,
+            Self::Yields(outcome) => Self::Yields(!outcome),
+        }
+    }
+}
+
 impl Predicate {
+    /// Adds the keys that it looks for in the maps at the top of a result, each with its map's name.
+    pub(crate) fn collect_keys(&self, keys: &mut Vec<(&'static str, String)>) {
+        match self {
+            Self::Any(terms) | Self::All(terms) => terms.iter().for_each(|term| term.collect_keys(keys)),
+            Self::Not(operand) => operand.collect_keys(keys),
+            Self::Comparison { path, test, .. } => match (&path[..], test) {
+                ([Step::Field(map), Step::Key(key), ..], _) => {
+                    keys.push((map, key.clone().unwrap_or_else(|| char::REPLACEMENT_CHARACTER.into())));
+                }
+                ([Step::Field(map)], PlaceTest::HasKey(key)) => keys.push((map, String::from_utf8_lossy(key).into())),
+                _ => {}
+            },
+        }
+    }
+
     /// Whether a result matches.
-    pub(crate) fn holds(&self, result: &dyn Select, budget: &mut Budget) -> Result<bool, OverBudget> {
+    pub(crate) fn holds(&self, result: &dyn Select, missing: Missing, budget: &mut Budget) -> Result<bool, OverBudget> {
         match self {
             Self::Any(terms) => {
                 for term in terms {
-                    if term.holds(result, budget)? {
+                    if term.holds(result, missing, budget)? {
                         return Ok(true);
                     }
                 }
@@ -74,15 +108,15 @@ impl Predicate {
             }
             Self::All(terms) => {
                 for term in terms {
-                    if !term.holds(result, budget)? {
+                    if !term.holds(result, missing, budget)? {
                         return Ok(false);
                     }
                 }
                 Ok(true)
             }
-            Self::Not(operand) => Ok(!operand.holds(result, budget)?),
+            Self::Not(operand) => Ok(!operand.holds(result, missing.inverted(), budget)?),
             Self::Comparison { path, negated, test } => {
-                holds_at(path, *negated, test, FieldValue::Record(result), budget)
+                holds_at(path, *negated, test, missing, FieldValue::Record(result), budget)
             }
         }
     }
@@ -93,6 +127,7 @@ fn holds_at(
     path: &[Step],
     negated: bool,
     test: &PlaceTest,
+    missing: Missing,
     place: FieldValue<'_>,
     budget: &mut Budget,
 ) -> Result<bool, OverBudget> {
@@ -102,22 +137,22 @@ fn holds_at(
     };
     match step {
         Step::Field(name) => match &place {
-            FieldValue::Record(record) => holds_at(rest, negated, test, record.field(name), budget),
-            FieldValue::Made(record) => holds_at(rest, negated, test, record.field(name), budget),
-            FieldValue::Json(value) => holds_at(rest, negated, test, value.field(name), budget),
-            _ => holds_at(rest, negated, test, FieldValue::Nothing, budget),
+            FieldValue::Record(record) => holds_at(rest, negated, test, missing, record.field(name), budget),
+            FieldValue::Made(record) => holds_at(rest, negated, test, missing, record.field(name), budget),
+            FieldValue::Json(value) => holds_at(rest, negated, test, missing, value.field(name), budget),
+            _ => holds_at(rest, negated, test, missing, FieldValue::Nothing, budget),
         },
         Step::Each => {
             for item in place.list() {
-                if holds_at(rest, negated, test, FieldValue::Record(&*item), budget)? {
+                if holds_at(rest, negated, test, missing, FieldValue::Record(&*item), budget)? {
                     return Ok(true);
                 }
             }
             Ok(false)
         }
         Step::Key(key) => match key.as_deref().and_then(|key| of_key(&place, key)) {
-            Some(value) => holds_at(rest, negated, test, value, budget),
-            None => Ok(test.holds_without_key(negated)),
+            Some(value) => holds_at(rest, negated, test, missing, value, budget),
+            None => Ok(test.holds_without_key(negated, missing)),
         },
     }
 }
@@ -128,19 +163,18 @@ fn of_key<'a>(place: &'a FieldValue<'_>, key: &str) -> Option<FieldValue<'a>> {
         FieldValue::TextMap(map) => map.get(key).map(|text| FieldValue::Text(text)),
         FieldValue::Map(map) => map.record(key).map(FieldValue::Made),
         FieldValue::Json(value) => value.get(key).map(FieldValue::Json),
-        FieldValue::WithDefaults(value, defaults) => value.get(key).or_else(|| defaults.get(key)).map(FieldValue::Json),
         _ => None,
     }
 }
 
 impl PlaceTest {
-    /// The outcome if a map on the path lacks the key. A missing value equals nothing, contains nothing and is empty.
-    /// It both matches and does not match every pattern, as in Consul.
-    fn holds_without_key(&self, negated: bool) -> bool {
-        match self {
-            Self::Matches(_) => true,
-            Self::Empty => !negated,
-            _ => negated,
+    /// The outcome if a map on the path lacks the key.
+    fn holds_without_key(&self, negated: bool, missing: Missing) -> bool {
+        match (self, missing) {
+            (Self::Empty, _) => !negated,
+            (_, Missing::Yields(outcome)) => outcome,
+            (Self::Matches(_), Missing::AsInConsul) => true,
+            (_, Missing::AsInConsul) => negated,
         }
     }
 

@@ -34,8 +34,6 @@ pub enum FieldValue<'a> {
     List(Box<dyn Iterator<Item = Box<dyn Select + 'a>> + 'a>),
     /// A part that is kept as JSON.
     Json(&'a Value),
-    /// A JSON map, and the values that its missing keys are compared as. Those keys still are not in the map.
-    WithDefaults(&'a Value, &'a Value),
 }
 
 /// A map from strings to records.
@@ -95,9 +93,7 @@ impl<'a> FieldValue<'a> {
         match self {
             Self::TextMap(map) => map.contains_key(key),
             Self::Map(map) => map.record(key).is_some(),
-            Self::Json(value) | Self::WithDefaults(value, _) => {
-                value.as_object().is_some_and(|map| map.contains_key(key))
-            }
+            Self::Json(value) => value.as_object().is_some_and(|map| map.contains_key(key)),
             _ => false,
         }
     }
@@ -110,7 +106,7 @@ impl<'a> FieldValue<'a> {
             Self::Map(map) => map.is_empty(),
             Self::List(mut list) => list.next().is_none(),
             Self::Json(Value::Array(items)) => items.is_empty(),
-            Self::Json(Value::Object(map)) | Self::WithDefaults(Value::Object(map), _) => map.is_empty(),
+            Self::Json(Value::Object(map)) => map.is_empty(),
             _ => true,
         }
     }

@@ -39,7 +39,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("topology", &[]),
     ("tls", &[]),
     ("ui", &[]),
-    ("acl", &["hcl"]),
+    ("acl", &["base", "hcl"]),
     ("api", &["base", "tls"]),
     ("cloud", &["base", "tls"]),
     ("actor-macros", &[]),

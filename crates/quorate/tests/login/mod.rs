@@ -3,6 +3,7 @@
 //! `consul.txt` has what Consul 1.13.9 answered in the [`story`], and what it sent to Kubernetes. To record it again:
 //! `CONSUL_BIN=… UPDATE=1 cargo test -p quorate login:: -- --ignored`.
 
+mod invalid;
 mod provider;
 use crate::running;
 mod story;
@@ -64,7 +65,9 @@ fn a_server_answers_and_asks_kubernetes_as_consul_does() {
     let provider = Provider::start();
     let server = Agent::start_in_memory(&[&closed()]);
     let ours = story(server.address(), &provider).tell();
-    let consuls = std::fs::read_to_string(RECORD).unwrap();
+    // In Consul, a token without a team passes `value.team != nobody`, and only its empty name stops it.
+    let without_team = r#"500 "computed \"service\" bind name for bind target is invalid: \"\"""#;
+    let consuls = std::fs::read_to_string(RECORD).unwrap().replace(without_team, r#"403 "Permission denied""#);
     let differences: Vec<_> = consuls.lines().zip(ours.lines()).filter(|(consuls, ours)| consuls != ours).collect();
     assert!(ours == consuls, "Consul's lines and ours: {differences:#?}");
 }

@@ -14,12 +14,21 @@ pub enum DefaultPolicy {
     Deny,
 }
 
+impl DefaultPolicy {
+    /// The most that it allows.
+    pub(crate) fn granted(self, resource: Resource) -> Option<Access> {
+        (self == Self::Allow && resource != Resource::Acl).then_some(Access::Write)
+    }
+}
+
 /// All the rules of a token. They are merged once, so a decision searches one table however many policies there are,
 /// and allocates nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Authorizer {
     pub(crate) rules: Rules,
     pub(crate) default: DefaultPolicy,
+    /// For each resource, whether a rule is about all names. A limit doesn't count, since it grants nothing.
+    has_rule_for_all: [bool; Resource::ALL.len()],
 }
 
 impl Authorizer {
@@ -27,14 +36,19 @@ impl Authorizer {
     pub fn new<'a>(all: impl IntoIterator<Item = &'a Rules>, default: DefaultPolicy) -> Self {
         let mut rules = Rules::default();
         all.into_iter().for_each(|more| rules.merge(more));
-        // After merging, because an explicit rule in any policy beats an inherited one.
-        rules.inherit(Resource::Mesh, Resource::Operator, identity);
-        rules.inherit(Resource::Peering, Resource::Operator, identity);
-        rules.inherit(Resource::Intention, Resource::Service, |level| match level {
-            Level::Grant(_) => Level::Grant(Access::Read),
-            Level::Capitalized(_) | Level::Deny => Level::Deny,
+        let as_meant = rules.limits.take().map(|mut limits| {
+            limits.merge(&rules);
+            with_inherited(*limits)
         });
-        Self { rules, default }
+        let mut rules = with_inherited(rules);
+        let has_rule_for_all = Resource::ALL.map(|resource| rules.table(resource).level_by_prefix(b"").is_some());
+        if let Some(as_meant) = as_meant {
+            for resource in Resource::ALL {
+                let table = rules.table_mut(resource);
+                *table = table.intersection(as_meant.table(resource), default.granted(resource));
+            }
+        }
+        Self { rules, default, has_rule_for_all }
     }
 
     /// Whether the token has this access to a name. The name makes no difference for a resource without names.
@@ -56,7 +70,7 @@ impl Authorizer {
 
     /// Whether its rules give this access to every name, whatever the default policy is.
     pub fn grants_all(&self, resource: Resource, access: Access) -> bool {
-        self.rules.table(resource).level_by_prefix(b"").is_some() && self.allows_all_under(resource, access, "")
+        self.has_rule_for_all[resource as usize] && self.allows_all_under(resource, access, "")
     }
 
     /// Whether it has this access to at least one possible name.
@@ -82,9 +96,18 @@ impl Authorizer {
     }
 
     fn decide(&self, resource: Resource, access: Access, rule: Option<Level>) -> bool {
-        match rule {
-            Some(level) => level.allows(access),
-            None => self.default == DefaultPolicy::Allow && resource != Resource::Acl,
-        }
+        rule.map_or(self.default.granted(resource), Level::granted) >= Some(access)
     }
+}
+
+/// Fills in the rules that a resource inherits. That follows merging, because an explicit rule in any policy beats an
+/// inherited one.
+fn with_inherited(mut rules: Rules) -> Rules {
+    rules.inherit(Resource::Mesh, Resource::Operator, identity);
+    rules.inherit(Resource::Peering, Resource::Operator, identity);
+    rules.inherit(Resource::Intention, Resource::Service, |level| match level {
+        Level::Grant(_) => Level::Grant(Access::Read),
+        Level::Capitalized(_) | Level::Deny => Level::Deny,
+    });
+    rules
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::authorizer::{Authorizer, DefaultPolicy};
+use crate::authorizer::Authorizer;
 use crate::resource::{Access, Level, Resource};
 use crate::table::Scope;
 
@@ -30,14 +30,16 @@ impl Authorizer {
             let mut intentions = self.rules.table(Resource::Intention).iter().filter(|_| resource == Resource::Service);
             for (scope, name, level) in self.rules.table(resource).iter() {
                 let subject = resource.word();
-                let level = word(granted(level));
+                let level = word(level.granted());
                 if !resource.has_names() {
                     text += &format!("{subject} = \"{level}\"\n");
                     continue;
                 }
                 let suffix = if scope == Scope::Prefix { "_prefix" } else { "" };
                 text += &format!("{subject}{suffix} \"{}\" {{ policy = \"{level}\"", escaped(name));
-                text.extend(intentions.next().map(|(.., level)| format!(" intentions = \"{}\"", word(granted(level)))));
+                text.extend(
+                    intentions.next().map(|(.., level)| format!(" intentions = \"{}\"", word(level.granted()))),
+                );
                 text += " }\n";
             }
         }
@@ -50,24 +52,17 @@ impl Authorizer {
     /// many exact rules for that, the rest can only deny.
     pub fn prefix_rules(&self, resource: Resource) -> Vec<PrefixRule> {
         let table = self.rules.table(resource);
-        let default = (self.default == DefaultPolicy::Allow).then_some(Access::Write);
+        let default = self.default.granted(resource);
         let exact = table.iter().filter(|(scope, ..)| *scope == Scope::Exact).map(|(_, name, _)| name);
         let exact: BTreeSet<_> = exact.take(EXACT_RULES_MAX).collect();
         let longer = exact.iter().flat_map(|name| (0..=u8::MAX).map(|byte| [name, &[byte][..]].concat()));
         let prefixes: BTreeSet<_> = table.iter().map(|(_, name, _)| name.to_vec()).chain(longer).collect();
         let rule = |prefix: Vec<u8>| {
-            let [own, below] =
-                [table.level_of(&prefix), table.level_by_prefix(&prefix)].map(|level| level.map_or(default, granted));
+            let [own, below] = [table.level_of(&prefix), table.level_by_prefix(&prefix)]
+                .map(|level| level.map_or(default, Level::granted));
             PrefixRule { level: word(if exact.contains(&*prefix) { own } else { own.min(below) }), prefix }
         };
         prefixes.into_iter().map(rule).collect()
-    }
-}
-
-fn granted(level: Level) -> Option<Access> {
-    match level {
-        Level::Grant(access) | Level::Capitalized(access) => Some(access),
-        Level::Deny => None,
     }
 }
 
@@ -90,7 +85,7 @@ fn escaped(name: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::parse;
+    use crate::{DefaultPolicy, parse};
 
     fn authorizer(text: &str, default: DefaultPolicy) -> Authorizer {
         Authorizer::new([&parse(text).unwrap().rules], default)

@@ -24,7 +24,10 @@
 //! `tests/consul.jsonl` holds the decisions of Consul 1.13.9, and `tests/rules.rs` the cases where ours differ.
 
 mod authorizer;
+mod entry;
+mod error;
 mod flat;
+mod limits;
 mod matching;
 pub mod names;
 mod parse;
@@ -34,9 +37,10 @@ mod table;
 mod template;
 
 pub use authorizer::{Authorizer, DefaultPolicy};
+pub use error::{Error, Problem, TEXT_BYTES_MAX};
 pub use flat::PrefixRule;
 pub use matching::Match;
-pub use parse::{Error, Parsed, Problem, TEXT_BYTES_MAX, parse};
+pub use parse::{Parsed, check, parse};
 pub use resource::{Access, Resource};
 pub use rules::Rules;
 pub use template::{Template, management_rules, read_only_rules, recovery_rules};

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::resource::{Level, Resource};
+use crate::resource::{Access, Level, Resource};
 use crate::rules::Rules;
 use crate::table::Scope;
 
@@ -13,6 +13,7 @@ pub struct Match {
     scope: Scope,
     name: Box<[u8]>,
     level: Level,
+    is_limit: bool,
 }
 
 impl Rules {
@@ -28,9 +29,15 @@ impl Rules {
                 Scope::Exact => name == *own,
                 Scope::Prefix => name.starts_with(own),
             });
-            rules.map(move |(scope, name, level)| Match { resource, scope, name: name.into(), level })
+            rules.map(move |(scope, name, level)| Match { resource, scope, name: name.into(), level, is_limit: false })
         };
         std::iter::once(resource).chain(inherited).flat_map(of_resource).collect()
+    }
+
+    /// The limits that stand for a policy's flaws, and that don't allow this access to a name.
+    pub fn limiting(&self, resource: Resource, access: Access, name: &[u8]) -> Vec<Match> {
+        let limits = self.limits.iter().flat_map(|limits| limits.matching(resource, name));
+        limits.filter(|limit| !limit.level.allows(access)).map(|limit| Match { is_limit: true, ..limit }).collect()
     }
 }
 
@@ -72,6 +79,7 @@ impl fmt::Display for Match {
             _ if !self.resource.has_names() => write!(f, "{resource} = {level:?}"),
             Scope::Exact => write!(f, "{resource} {name:?} {{ {field} = {level:?} }}"),
             Scope::Prefix => write!(f, "{resource}_prefix {name:?} {{ {field} = {level:?} }}"),
-        }
+        }?;
+        if self.is_limit { f.write_str(" # assumed for a part of the policy that is not valid") } else { Ok(()) }
     }
 }

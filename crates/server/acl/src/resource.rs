@@ -83,7 +83,25 @@ pub(crate) enum Level {
 }
 
 impl Level {
+    /// The level with this word, in any case.
+    pub(crate) fn named(word: &str) -> Option<Self> {
+        if word.eq_ignore_ascii_case("deny") {
+            return Some(Self::Deny);
+        }
+        let all = [Access::Read, Access::List, Access::Write];
+        let access = all.into_iter().find(|access| word.eq_ignore_ascii_case(access.word()))?;
+        Some(if word == access.word() { Self::Grant(access) } else { Self::Capitalized(access) })
+    }
+
+    /// The most that it allows.
+    pub(crate) fn granted(self) -> Option<Access> {
+        match self {
+            Self::Grant(access) | Self::Capitalized(access) => Some(access),
+            Self::Deny => None,
+        }
+    }
+
     pub(crate) fn allows(self, wanted: Access) -> bool {
-        matches!(self, Self::Grant(granted) | Self::Capitalized(granted) if granted >= wanted)
+        self.granted() >= Some(wanted)
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
 
-use crate::resource::Level;
+use crate::resource::{Access, Level};
 
 /// Which names a rule is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +58,19 @@ impl Table {
             let shared = before.iter().zip(name).take_while(|(one, other)| one == other).count();
             name = &name[..shared];
         }
+    }
+
+    /// The rules that allow only what both tables allow. `default` is what is allowed without a rule.
+    pub(crate) fn intersection(&self, other: &Self, default: Option<Access>) -> Self {
+        let mut both = Self::default();
+        for (scope, name, _) in self.iter().chain(other.iter()) {
+            let granted = |table: &Self| {
+                let level = if scope == Scope::Exact { table.level_of(name) } else { table.level_by_prefix(name) };
+                level.map_or(default, Level::granted)
+            };
+            both.add(scope, name, granted(self).min(granted(other)).map_or(Level::Deny, Level::Grant));
+        }
+        both
     }
 
     /// All rules.

@@ -126,7 +126,7 @@ mod tests {
 
     fn authorizer(text: &str) -> Authorizer {
         let parsed = parse(text).expect("built-in rules are valid");
-        assert_eq!(parsed.warnings, []);
+        assert_eq!(parsed.flaw, None);
         Authorizer::new([&parsed.rules], DefaultPolicy::Deny)
     }
 

@@ -1,5 +1,5 @@
 //! Our decisions are those that `testing/acceptance/acl-rules/run` recorded from Consul 1.13.9.
-//! That script documents the file's format.
+//! That script documents the file's format. The limits that we add for a policy's flaws are tested in `flaws.rs`.
 
 use quorate_acl::{Access, Authorizer, DefaultPolicy, Resource, Rules, Template, parse};
 use serde::Deserialize;
@@ -18,7 +18,7 @@ struct Case {
 impl Case {
     fn decisions(&self, default: DefaultPolicy, names: &[String]) -> String {
         let parsed: Result<Vec<_>, _> =
-            self.policies.iter().map(|text| parse(text).map(|parsed| parsed.rules)).collect();
+            self.policies.iter().map(|text| parse(text).map(|parsed| parsed.rules.without_limits())).collect();
         let Ok(mut rules) = parsed else { return "refused".to_owned() };
         rules.extend(self.service.as_deref().map(|name| identity(Template::SERVICE, name)));
         rules.extend(self.node.as_deref().map(|name| identity(Template::NODE, name)));

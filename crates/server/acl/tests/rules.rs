@@ -24,21 +24,6 @@ fn errors_have_a_line_and_a_column() {
 }
 
 #[test]
-fn unknown_keys_are_reported() {
-    let parsed =
-        parse("keys_prefix \"\" { policy = \"deny\" }\nnode \"a\" { policy = \"read\" intentions = \"read\" }");
-    let ignored: Vec<_> = parsed.unwrap().warnings.iter().map(ToString::to_string).collect();
-    let expected = [r#"1:1: "keys_prefix""#, r#"2:28: "intentions""#];
-    assert_eq!(ignored, expected.map(|key| format!("{key} is unknown here and has no effect")));
-}
-
-#[test]
-fn rules_without_a_name_are_reported_up_to_a_limit() {
-    let warnings = parse(&r#"key { policy = "read" }"#.repeat(100)).unwrap().warnings;
-    assert_eq!((&warnings[0].problem, warnings.len()), (&Problem::NoName, 16));
-}
-
-#[test]
 fn the_length_is_limited() {
     assert!(parse(&" ".repeat(TEXT_BYTES_MAX)).is_ok());
     assert_eq!(parse(&" ".repeat(TEXT_BYTES_MAX + 1)).unwrap_err().problem, Problem::TooLong(TEXT_BYTES_MAX + 1));
@@ -56,13 +41,6 @@ fn sentinel_is_refused() {
 fn a_deny_with_capitals_always_counts() {
     let both = token([r#"key "a" { policy = "Deny" } acl = "DENY""#, r#"key "a" { policy = "read" } acl = "read""#]);
     assert!(!both.allows(Resource::Key, Access::Read, "a") && !both.allows(Resource::Acl, Access::Read, ""));
-}
-
-#[test]
-fn a_grant_that_its_capitals_make_useless_is_reported() {
-    let warnings = parse(r#"key "a" { policy = "Read" } acl = "WRITE""#).unwrap().warnings;
-    let warnings: Vec<_> = warnings.iter().map(ToString::to_string).collect();
-    assert_eq!(warnings, [r#"1:35: with capitals, this level has no effect; write "write""#]);
 }
 
 /// Consul refuses it.

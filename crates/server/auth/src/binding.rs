@@ -1,5 +1,7 @@
 //! Binding rules: what an identity is granted, and whether a rule can ever grant anything.
 
+use std::cell::Cell;
+
 use quorate_acl::{Template, names};
 use quorate_state::{BindingRule, Grants, Link, NodeIdentity, ServiceIdentity, State, TemplatedPolicy};
 
@@ -32,18 +34,25 @@ pub fn check_rule(rule: &BindingRule, blank: &Identity) -> Result<(), String> {
 /// What the rules of an auth method grant to an identity, in this datacenter.
 ///
 /// As in Consul, a selector that fails does not match, a role or policy that doesn't exist is left out, and a name that
-/// turns out invalid fails the whole login.
+/// turns out invalid fails the whole login. A rule whose name needs a claim that the token lacks grants nothing:
+/// `admin${value.site}` must not become `admin`.
 pub fn bind(method: &str, identity: &Identity, state: &State, datacenter: &str) -> Result<Grants, String> {
     let mut grants = Grants::default();
     for rule in state.binding_rules_of(method).filter(|rule| identity.matches(&rule.selector) == Ok(true)) {
         let kind = &rule.bind_type;
         let unknown = |problem| format!("cannot compute {kind:?} bind name for bind target: {problem}");
         let target = Target::of(rule).map_err(unknown)?;
-        let name = interpolate(target.name_in(rule), |variable| identity.variable(variable)).map_err(unknown)?;
+        let lacks_claim = Cell::new(false);
+        let value_of = |variable: &str| {
+            lacks_claim.set(lacks_claim.get() || !identity.has_variable(variable));
+            identity.variable(variable)
+        };
+        let name = interpolate(target.name_in(rule), value_of).map_err(unknown)?;
         if !target.allows(&name) {
             return Err(format!("computed {kind:?} bind name for bind target is invalid: {name:?}"));
         }
         match target {
+            _ if lacks_claim.get() => {}
             Target::Service => grants.services.push(ServiceIdentity { service: name, datacenters: Vec::new() }),
             Target::Node => grants.nodes.push(NodeIdentity { node: name, datacenter: datacenter.to_owned() }),
             Target::Role => grants.roles.extend(state.role_named(&name).map(|role| Link::to(role.id))),

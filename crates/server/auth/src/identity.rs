@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_filter::{Budget, FieldValue, Filter, JWT_IDENTITY, SERVICE_ACCOUNT_IDENTITY, Schema, Select};
+use quorate_base::spelling::did_you_mean;
+use quorate_filter::{Budget, Filter, JWT_IDENTITY, SERVICE_ACCOUNT_IDENTITY, Schema};
 use serde_json::{Value, json};
 
 use crate::settings::JwtSettings;
@@ -40,35 +41,49 @@ impl Identity {
         Self { schema: &SERVICE_ACCOUNT_IDENTITY, completed: fields.clone(), fields }
     }
 
-    /// Whether a selector holds; an empty one always does. An error if it is invalid or takes too long. Selectors with
-    /// patterns take milliseconds to compile.
+    /// Whether a selector holds; an empty one always does. An error if it is invalid, names a claim that is not mapped,
+    /// or takes too long. Selectors with patterns take milliseconds to compile.
     ///
-    /// In Consul's filter language a missing value matches every pattern, so a token without an email address would
-    /// pass `value.email matches "@example.com$"`. Here a selector must also hold if missing claims are compared as
-    /// empty. They are missing all the same: `"email" not in value` holds.
+    /// In Consul, a token without an email address passes `value.email matches "@example.com$"`, and one without groups
+    /// passes `guest not in list.groups`. Here no comparison with a missing claim helps.
     pub fn matches(&self, selector: &str) -> Result<bool, String> {
         let filter = Filter::parse(selector, self.schema).map_err(|error| error.reason().to_owned())?;
-        let budget = || Budget::of(SELECTOR_STEPS_MAX);
-        let too_long = |_| format!("the selector takes more than {SELECTOR_STEPS_MAX} steps");
-        let holds = filter.matches(&self.fields, &mut budget()).map_err(too_long)?;
-        if !holds || self.completed == self.fields {
-            return Ok(holds);
+        if let Some((group, name)) =
+            filter.keys().iter().find(|(group, name)| self.completed[group].get(name).is_none())
+        {
+            return Err(self.not_mapped(&format!("{group}.{name}")));
         }
-        filter.matches(&MissingAsEmpty(self), &mut budget()).map_err(too_long)
+        let holds = filter.matches_for_certain(&self.fields, &mut Budget::of(SELECTOR_STEPS_MAX));
+        holds.map_err(|_| format!("the selector takes more than {SELECTOR_STEPS_MAX} steps"))
     }
 
-    /// A field that is a single value, such as `value.team`.
+    /// A field that is a single value, such as `value.team`. A mapped claim that the token lacks is empty.
     pub fn variable(&self, name: &str) -> Option<&str> {
-        let (group, field) = name.split_once('.')?;
-        self.completed[group][field].as_str()
+        single_value(&self.completed, name)
+    }
+
+    /// Whether the credential itself has this single value.
+    pub(crate) fn has_variable(&self, name: &str) -> bool {
+        single_value(&self.fields, name).is_some()
+    }
+
+    /// The message about a field that the auth method doesn't provide.
+    pub fn not_mapped(&self, field: &str) -> String {
+        format!("the auth method does not provide {field:?}{}", self.suggestion(field))
+    }
+
+    /// The end of a message about an unknown field.
+    fn suggestion(&self, field: &str) -> String {
+        let groups = self.completed.as_object().into_iter().flatten();
+        let known = groups.flat_map(|(group, fields)| {
+            fields.as_object().into_iter().flatten().map(move |(name, _)| format!("{group}.{name}"))
+        });
+        let known = Vec::from_iter(known);
+        did_you_mean(field, known.iter().map(String::as_str).filter(|known| *known != field))
     }
 }
 
-/// The claims of a token, with those that it lacks compared as empty.
-struct MissingAsEmpty<'a>(&'a Identity);
-
-impl Select for MissingAsEmpty<'_> {
-    fn field(&self, name: &'static str) -> FieldValue<'_> {
-        FieldValue::WithDefaults(&self.0.fields[name], &self.0.completed[name])
-    }
+fn single_value<'a>(fields: &'a Value, name: &str) -> Option<&'a str> {
+    let (group, field) = name.split_once('.')?;
+    fields[group][field].as_str()
 }

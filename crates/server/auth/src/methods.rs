@@ -7,6 +7,7 @@ use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
 use quorate_state::{AuthMethod, State};
 
+use crate::identity::Identity;
 use crate::method::{Error, KINDS, Method};
 use crate::web::Web;
 
@@ -35,12 +36,16 @@ impl Methods {
         Self { host, web, built: Mutex::default() }
     }
 
-    /// Checks the type and the settings of a method that is about to be written. That may ask its provider.
-    pub async fn check(&self, method: &AuthMethod) -> Result<(), String> {
+    /// Checks the type and the settings of a method that is about to be written. That may ask its provider. Returns its
+    /// [blank identity](Method::blank_identity).
+    pub async fn check(&self, method: &AuthMethod) -> Result<Identity, String> {
         if !KINDS.contains(&method.kind.as_str()) {
             return Err(format!("Invalid Auth Method: Type should be one of: [{}]", KINDS.join(" ")));
         }
-        let checked = async { self.build(method)?.check().await };
+        let checked = async {
+            let built = self.build(method)?;
+            built.check().await.map(|()| built.blank_identity())
+        };
         checked.await.map_err(|error| format!("Invalid Auth Method: {error}"))
     }
 

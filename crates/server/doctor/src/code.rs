@@ -91,6 +91,12 @@ pub enum Code {
     ReadsWithoutToken,
     /// Script checks can be registered over the network with a token.
     RemoteScriptChecks,
+    /// A stored ACL policy has a part that is not valid.
+    InvalidPolicy,
+    /// A stored auth method has settings that are not valid.
+    InvalidAuthMethod,
+    /// A stored binding rule can't work with its auth method.
+    InvalidBindingRule,
     /// Gossip on the network is not encrypted.
     GossipUnencrypted,
     /// Nodes on the network don't verify each other's certificates.
@@ -161,6 +167,9 @@ impl Code {
             | Self::WritesWithoutToken
             | Self::ReadsWithoutToken
             | Self::RemoteScriptChecks
+            | Self::InvalidPolicy
+            | Self::InvalidAuthMethod
+            | Self::InvalidBindingRule
             | Self::GossipUnencrypted
             | Self::TlsUnverified
             | Self::NoBackup

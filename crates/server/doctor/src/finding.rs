@@ -39,6 +39,11 @@ impl Finding {
         }
     }
 
+    /// Its place in a list that has the worst first.
+    pub(crate) fn rank(&self) -> Option<usize> {
+        Code::ALL.iter().position(|code| self.is(*code))
+    }
+
     /// Whether it has this code.
     pub fn is(&self, code: Code) -> bool {
         self.code == code.name()
@@ -61,6 +66,12 @@ pub struct Diagnosis {
 }
 
 impl Diagnosis {
+    /// Adds findings, each in its place.
+    pub fn add(&mut self, findings: Vec<Finding>) {
+        self.findings.extend(findings);
+        self.findings.sort_by_key(Finding::rank);
+    }
+
     /// Says since when each finding exists, given the agent's previous examination.
     pub fn date_findings(&mut self, previous: Option<&Self>) {
         let recent = previous.filter(|it| self.examined_at_ms.abs_diff(it.examined_at_ms) <= PAUSE_MS_MAX);

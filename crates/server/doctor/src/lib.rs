@@ -13,6 +13,7 @@
 mod code;
 mod evidence;
 mod finding;
+mod invalid;
 mod report;
 mod rules;
 mod text;
@@ -20,6 +21,7 @@ mod text;
 pub use self::code::{Code, Severity};
 pub use self::evidence::{Build, ClockOffset, Evidence, Examined, Gap, Leadership, Node, Role};
 pub use self::finding::{Diagnosis, Finding};
+pub use self::invalid::{EntryKind, InvalidEntry, Naming, invalid_entries};
 pub use self::report::{
     Certificate, Condition, Conflict, DiskSpace, Exposure, NodeReport, Path, PortError, Rollout, ServerReport,
     Stranger, SyncProblem, Tokenless, UdpProbe, Urgency,

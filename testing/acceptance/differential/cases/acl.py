@@ -99,6 +99,14 @@ def rules_that_are_refused(both):
 
 
 @case
+def rules_without_effect(both):
+    with at_the_server(both) as server:
+        texts = ('key_prefx "a" { policy = "deny" }', 'namespace "default" { acl = "deny" }', 'acl = "deny" acl = "read"')
+        for number, rules in enumerate(texts):
+            server.put("/v1/acl/policy", {"Name": f"flawed-{number}", "Rules": rules})
+
+
+@case
 def a_role_from_creation_to_deletion(both):
     with at_the_server(both) as server:
         reader = server.put("/v1/acl/policy", {"Name": "reader", "Rules": READS_KEYS}).take("ID")

@@ -94,11 +94,12 @@ def rules_that_are_refused(both):
         bodies = NOT_OBJECTS + [rule(kind) for kind in ("", "x")] + [rule(ID=NOBODY)]
         bodies += [rule(name=name) for name in ("", "A B", "${", "${value.nothing}", "${list.groups}")]
         bodies += [rule(AuthMethod=name) for name in ("", "nothing")]
-        for body in bodies + [rule(Selector=text) for text in ("==", "nothing == x", "value.nothing == x")]:
+        for body in bodies + [rule(Selector=text) for text in ("==", "nothing == x")]:
             server.put("/v1/acl/binding-rule", body)
         id = server.put("/v1/acl/binding-rule", rule()).take("ID")
         for body in (rule(ID=NOBODY), rule(AuthMethod="other")):
             server.put(f"/v1/acl/binding-rule/{id}", body)
+        server.put("/v1/acl/binding-rule", rule(Selector="value.nothing == x"))
 
 
 @case

@@ -74,6 +74,15 @@ def what_is_refused(both):
 
 
 @case
+def parts_that_cannot_work(both):
+    services = [{"PeerName": "east"}, {"Service": "${name.full}"}, {"Near": "_agnet"}, {"Failover": {"Datacenters": ["DC2"]}}]
+    for number, service in enumerate(services):
+        create(both, f"q{number}", service)
+    create(both, "no-type", Template={"Regexp": "(.*)"})
+    create(both, "no-group", {"Service": "${match(2)}"}, Template={**PREFIX, "Regexp": "(.*)"})
+
+
+@case
 def malformed_ids(both):
     both.get("/v1/query/x")
     both.delete("/v1/query/x")
@@ -93,7 +102,7 @@ def selectors(both):
     selectors += [{"IgnoreCheckIDs": ["C"]}]
     selectors += [{"Tags": tags} for tags in (["V1"], ["v1", "!PRIMARY"], ["!v1"], [""], ["!"])]
     selectors += [{"NodeMeta": {"env": "prod"}}, {"ServiceMeta": {"v": "2"}}, {"ServiceMeta": {"v": ""}}]
-    selectors += [{"Service": "WEB"}, {"Connect": True}, {"PeerName": "east"}]
+    selectors += [{"Service": "WEB"}, {"Connect": True}]
     selectors += [{"Service": "db", "Failover": {"NearestN": 3, "Datacenters": ["dc1", "dc2"]}}]
     for number, selector in enumerate(selectors):
         execute(both, create(both, f"q{number}", selector).take("ID"))
@@ -106,14 +115,14 @@ def selectors(both):
 @case
 def templates(both):
     three_webs(both)
-    tags = ["${match(2)}", "${match(9)}", "${agent.segment}"]
+    tags = ["${match(2)}", "${agent.segment}"]
     template = {**PREFIX, "Regexp": r"^geo-(?P<service>\w+)(?:-(.*))?$", "RemoveEmptyTags": True}
     id = create(both, "geo-", {"Service": "${match(1)}", "Tags": tags}, Template=template).take("ID")
-    texts = ["${name.full}|${ name.prefix }|${name.suffix}", "$${x} $$ $ }", "${match(0)}", "${match(-1)}"]
+    texts = ["${name.full}|${ name.prefix }|${name.suffix}", "$${x} $$ $ }"]
     texts += ['${name.suffix == "x" ? "yes" : name.full}', '${name.suffix != "x" ? "" : "no"}']
     everywhere = {"Tags": texts, "Near": texts[0], "NodeMeta": {"a": texts[0]}, "ServiceMeta": {texts[0]: texts[0]}}
-    create(both, "ge", {**everywhere, "IgnoreCheckIDs": texts, "Failover": {"Datacenters": texts}}, Template=PREFIX)
-    create(both, "geo-plain", {"Service": "${name.full}"})
+    create(both, "ge", {**everywhere, "IgnoreCheckIDs": texts, "Failover": {"Datacenters": texts[:1]}}, Template=PREFIX)
+    create(both, "geo-plain", {"Service": "$plain"})
     for _ in range(2):
         create(both, "", {"Service": "${name.full}"}, Template={**PREFIX, "RemoveEmptyTags": True})
     for name in ("geo-web", "geo-web-primary", "gex", "GEx", "ge", "geo-plain", "geo-plainer", "web"):

@@ -3,11 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use quorate_base::spelling::nearest;
 use serde_json::{Map, Value};
 
 /// The keys that have not been read yet, and what was wrong with the others.
 pub(super) struct Fields {
     left: Map<String, Value>,
+    /// The keys that were asked for.
+    known: Vec<String>,
     problems: Vec<String>,
 }
 
@@ -18,7 +21,7 @@ impl Fields {
             "" => None,
             json => quorate_json::from_str(json).map_err(|_| "error decoding config: it is not a JSON object")?,
         };
-        Ok(Self { left: left.unwrap_or_default(), problems: Vec::new() })
+        Ok(Self { left: left.unwrap_or_default(), known: Vec::new(), problems: Vec::new() })
     }
 
     pub(super) fn text(&mut self, name: &str) -> String {
@@ -99,7 +102,11 @@ impl Fields {
     /// Reports all problems, including the keys that nobody has read.
     pub(super) fn finish(mut self) -> Result<(), String> {
         if !self.left.is_empty() {
-            let keys: Vec<&str> = self.left.keys().map(String::as_str).collect();
+            let with_nearest = |key: &String| match nearest(key, self.known.iter().map(String::as_str)) {
+                Some(near) => format!("{key} (did you mean {near:?}?)"),
+                None => key.clone(),
+            };
+            let keys: Vec<String> = self.left.keys().map(with_nearest).collect();
             self.problems.push(format!("'' has invalid keys: {}", keys.join(", ")));
         }
         self.problems.sort();
@@ -112,6 +119,7 @@ impl Fields {
     }
 
     fn take(&mut self, name: &str) -> Value {
+        self.known.push(name.to_owned());
         let value = self.left.remove(name).or_else(|| {
             let key = self.left.keys().find(|key| key.eq_ignore_ascii_case(name))?.clone();
             self.left.remove(&key)

@@ -53,7 +53,7 @@ async fn the_token_of_a_discovered_issuer_must_name_it_and_expire() {
 }
 
 #[tokio::test]
-async fn selectors_see_mapped_claims_and_a_missing_one_matches_no_pattern() {
+async fn selectors_see_mapped_claims_and_no_comparison_with_a_missing_one_helps() {
     let method = World::new().jwt(json!({
         "ClaimMappings": { "/a~1b/0/team": "team", "level": "level", "email": "email" },
         "ListClaimMappings": { "groups": "groups", "level": "levels", "roles": "roles" },
@@ -71,8 +71,15 @@ async fn selectors_see_mapped_claims_and_a_missing_one_matches_no_pattern() {
         (r#"not (value contains "email") and "team" in value"#, true),
         (r#""email" not in value or value.email matches "@example.com$""#, true),
         (r#""team" not in value"#, false),
-        ("roles not in list and list.roles is empty and admin not in list.roles", true),
-        ("value.email != root", true),
+        ("roles not in list and list.roles is empty", true),
+        ("list.roles is not empty", false),
+        ("guest not in list.roles", false),
+        ("not guest in list.roles", false),
+        ("roles not in list or guest not in list.roles", true),
+        ("value.email != root", false),
+        (r#"value.email not matches "@evil.example$""#, false),
+        ("not (value.email == root or value.team == Ops)", false),
+        ("not (value.email == root and value.team == Ops)", true),
     ] {
         assert_eq!(identity.matches(selector), Ok(holds), "{selector}");
     }
@@ -80,6 +87,30 @@ async fn selectors_see_mapped_claims_and_a_missing_one_matches_no_pattern() {
         interpolate("A-${ value.team }${value.email}-$${x}", |name| identity.variable(name)).unwrap(),
         "A-web-${x}"
     );
+}
+
+#[tokio::test]
+async fn a_selector_may_name_only_mapped_claims() {
+    let method =
+        World::new().jwt(json!({ "ClaimMappings": { "email": "email" }, "ListClaimMappings": { "g": "groups" } }));
+    let identity = method.verify(&Signer(1).sign(&json!({ "iat": NOW_S, "email": "a@evil.example" }))).await.unwrap();
+    for (selector, field, meant) in [
+        (r#"value.emial matches "@example.com$""#, "value.emial", "value.email"),
+        (r#"email in value or not value["Email"] == a"#, "value.Email", "value.email"),
+        ("emial not in value", "value.emial", "value.email"),
+        ("guest not in list.gruops", "list.gruops", "list.groups"),
+        ("list.group is empty", "list.group", "list.groups"),
+    ] {
+        let message = format!("the auth method does not provide {field:?}; did you mean {meant:?}?");
+        assert_eq!(identity.matches(selector), Err(message));
+    }
+}
+
+#[test]
+fn an_unknown_setting_is_refused_with_the_nearest_known_one() {
+    let config = json!({ "JWKSURL": ISSUER, "BoundAudience": ["us"], "BoundClaims": { "a": "b" } });
+    let error = World::new().method("jwt", &config).err().unwrap().to_string();
+    assert!(error.ends_with(r#"invalid keys: BoundAudience (did you mean "BoundAudiences"?), BoundClaims"#), "{error}");
 }
 
 #[tokio::test]

@@ -76,7 +76,7 @@ pub fn diagnose(evidence: &Evidence) -> Vec<Finding> {
             WITH_CONSUL.clone_into(&mut finding.remedy);
         }
     }
-    findings.sort_by_key(|finding| Code::ALL.iter().position(|code| finding.is(*code)));
+    findings.sort_by_key(Finding::rank);
     findings
 }
 

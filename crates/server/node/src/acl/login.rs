@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use quorate_auth::{Identity, Meta, Method, Started};
+use quorate_auth::{Identity, Meta, Method, Started, check_rule};
 use quorate_protocol::{Busy, Caller, Denial, Login, LoginStep, Refusal, Reply, bytes_of};
 use quorate_state::{AclEntry, AclId, AclOperation, AuthMethod, BindingRule, Grants, Token};
 
@@ -71,7 +71,7 @@ impl AclWriter {
         match entry {
             // The state refuses a change of the type, and that is the more helpful error.
             AclEntry::AuthMethod(new) if self.changes_type(new) => Ok(()),
-            AclEntry::AuthMethod(new) => self.methods.check(new).await.map_err(Refusal::Other),
+            AclEntry::AuthMethod(new) => self.check_auth_method(new).await,
             AclEntry::BindingRule(rule) => self.check_binding_rule(rule.clone()).await,
             _ => Ok(()),
         }
@@ -81,10 +81,31 @@ impl AclWriter {
         self.store.published().auth_method(&new.name).is_some_and(|old| old.kind != new.kind)
     }
 
+    async fn check_auth_method(&self, new: &AuthMethod) -> Result<(), Refusal> {
+        let blank = self.methods.check(new).await.map_err(Refusal::Other)?;
+        super::token_name::check_claims(new, &blank).map_err(Refusal::Other)?;
+        // A rule that is broken already must not keep anybody from replacing a key.
+        let Ok(Some((_, old))) = self.auth_method(&new.name) else { return Ok(()) };
+        let old = old.blank_identity();
+        let rules = Vec::from_iter(self.store.published().binding_rules_of(&new.name).cloned());
+        let check = move || {
+            let mut working = rules.iter().filter(|rule| check_rule(rule, &old).is_ok());
+            working.try_for_each(|rule| {
+                check_rule(rule, &blank).map_err(|problem| {
+                    let id = rule.id;
+                    format!(
+                        "Invalid Auth Method: this would break binding rule {id}; change or delete it first ({problem})"
+                    )
+                })
+            })
+        };
+        self.workers.run(check).await?.map_err(Refusal::Other)
+    }
+
     async fn check_binding_rule(&self, rule: Arc<BindingRule>) -> Result<(), Refusal> {
         let unknown = || Refusal::Other(format!("cannot find auth method with name {:?}", rule.auth_method));
         let blank = self.auth_method(&rule.auth_method)?.ok_or_else(unknown)?.1.blank_identity();
-        self.workers.run(move || quorate_auth::check_rule(&rule, &blank)).await?.map_err(Refusal::Other)
+        self.workers.run(move || check_rule(&rule, &blank)).await?.map_err(Refusal::Other)
     }
 
     /// An auth method as it is stored, and ready for use.

@@ -1,5 +1,7 @@
 //! Names the tokens of logins by their auth method's `TokenNameFormat`.
 
+use std::cell::OnceCell;
+
 use quorate_auth::{Identity, fill_in};
 use quorate_state::AuthMethod;
 
@@ -8,7 +10,23 @@ const NAME_CHARACTERS_MAX: usize = 256;
 
 /// Checks the template of a method that is about to be written.
 pub(super) fn check(method: &AuthMethod) -> Result<(), String> {
-    filled(method, None).map(drop).map_err(|problem| format!("Invalid Auth Method: invalid TokenNameFormat: {problem}"))
+    filled(method, None).map(drop).map_err(invalid)
+}
+
+/// Checks that the method provides the claims in its template, given its blank identity.
+pub(super) fn check_claims(method: &AuthMethod, blank: &Identity) -> Result<(), String> {
+    let unknown = OnceCell::new();
+    fill_in(&method.token_name_format, |variable| {
+        if variable.contains('.') && blank.variable(variable).is_none() {
+            unknown.get_or_init(|| blank.not_mapped(variable));
+        }
+        Some(String::new())
+    })?;
+    unknown.into_inner().map_or(Ok(()), |problem| Err(invalid(problem)))
+}
+
+fn invalid(problem: String) -> String {
+    format!("Invalid Auth Method: invalid TokenNameFormat: {problem}")
 }
 
 /// The name of a new token. A restored method may have a template that we can't read, which must not lock people out.

@@ -7,7 +7,10 @@ use std::time::Duration;
 use quorate_acl::{Template, names};
 use quorate_base::duration::GoDuration;
 use quorate_protocol::bytes_of;
-use quorate_state::{AclEntry, AuthMethod, Grants, Policy, ServiceIdentity, Token, built_in_policy_name, parse_id};
+use quorate_protocol::tags::is_datacenter_name;
+use quorate_state::{
+    AclEntry, AuthMethod, Grants, Policy, ServiceIdentity, State, Token, built_in_policy_name, parse_id,
+};
 
 /// The most bytes in an entry, apart from a policy's rules. That is room for some 2,000 links, or for a chain of
 /// certificates in an auth method.
@@ -62,11 +65,18 @@ fn policy(policy: &Policy) -> Checked {
     if built_in_policy_name(policy.id) != Some(&policy.name) {
         name("Policy", &policy.name, names::is_policy)?;
     }
-    let parsed = quorate_acl::parse(&policy.rules).map_err(|error| format!("Failed to parse ACL rules: At {error}"))?;
-    for warning in parsed.warnings {
-        tracing::warn!(policy = policy.name, %warning, "ACL policy accepted with a warning");
+    datacenters("Policy", &policy.datacenters)?;
+    quorate_acl::check(&policy.rules).map_err(|error| format!("Failed to parse ACL rules: At {error}"))
+}
+
+/// Refuses a name that no datacenter can have. What is limited to it would count nowhere, even if it is a `deny`.
+fn datacenters<'a>(kind: &str, names: impl IntoIterator<Item = &'a String>) -> Checked {
+    match names.into_iter().find(|name| !is_datacenter_name(name)) {
+        Some(name) => Err(format!(
+            "Invalid {kind}: no datacenter can be named {name:?}. Only lowercase alphanumeric characters, '-' and '_' are allowed"
+        )),
+        None => Ok(()),
     }
-    Ok(())
 }
 
 fn auth_method(method: &AuthMethod) -> Checked {
@@ -136,10 +146,26 @@ fn grants(grants: &mut Grants, owner: &str) -> Checked {
         }
     }
     grants.templates.iter().try_for_each(|templated| template(&templated.template, &templated.name).map(drop))?;
+    datacenters("service identity", grants.services.iter().flat_map(|identity| &identity.datacenters))?;
+    datacenters("node identity", grants.nodes.iter().map(|identity| &identity.datacenter))?;
+    datacenters("templated policy", grants.templates.iter().flat_map(|templated| &templated.datacenters))?;
     grants.services = merged(std::mem::take(&mut grants.services));
     keep_first(&mut grants.nodes);
     keep_first(&mut grants.templates);
     Ok(())
+}
+
+/// Refuses a link whose id and name belong to different entries. A name that nothing has may be from before a renaming.
+pub(super) fn links(grants: &Grants, state: &State) -> Checked {
+    let policies = grants.policies.iter().map(|link| ("policy", link, state.policy_named(&link.name).map(|it| it.id)));
+    let roles = grants.roles.iter().map(|link| ("role", link, state.role_named(&link.name).map(|it| it.id)));
+    match policies.chain(roles).find(|(_, link, named)| !link.id.is_nil() && named.is_some_and(|id| id != link.id)) {
+        Some((kind, link, _)) => Err(format!(
+            "The ACL {kind} with name {:?} does not have ID \"{}\"; give only one of the two",
+            link.name, link.id
+        )),
+        None => Ok(()),
+    }
 }
 
 /// The template with this name, if the value of its variable suits it.
@@ -156,12 +182,18 @@ pub fn template(template: &str, name: &str) -> Result<Template, String> {
     }
 }
 
-/// One identity for each service, with all the datacenters named for it.
+/// One identity for each service, with all the datacenters named for it. One that names none holds everywhere.
 fn merged(identities: Vec<ServiceIdentity>) -> Vec<ServiceIdentity> {
     let mut services: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    let mut unlimited = Vec::new();
     for ServiceIdentity { service, datacenters } in identities {
-        services.entry(service).or_default().extend(datacenters);
+        if datacenters.is_empty() {
+            unlimited.push((service, BTreeSet::new()));
+        } else {
+            services.entry(service).or_default().extend(datacenters);
+        }
     }
+    services.extend(unlimited);
     let identity = |(service, datacenters)| ServiceIdentity { service, datacenters: Vec::from_iter(datacenters) };
     services.into_iter().map(identity).collect()
 }

@@ -188,7 +188,11 @@ impl AclWriter {
         if let Create(entry) | Update(entry) = &operation
             && let Some(grants) = entry.grants()
         {
-            self.store.published().check_no_placeholders(grants).map_err(Refusal::Other)?;
+            let state = self.store.published();
+            state
+                .check_no_placeholders(grants)
+                .and_then(|()| validate::links(grants, &state))
+                .map_err(Refusal::Other)?;
         }
         let is_long = matches!(operation, Create(AclEntry::Policy(_)) | Update(AclEntry::Policy(_)));
         let check = move || {

@@ -2,6 +2,7 @@
 //!
 //! - `access` decides who may ask, and `gather` pays each server a `visit`, with `direct` requests.
 //! - `describe` and `probes` are what each node contributes, and `backups` is a server's record of the last backup.
+//! - `invalid` looks for stored ACL entries that can't work.
 //! - `strangers` notes the servers that conflict with this cluster.
 //! - `sharing` lets many callers use one result.
 //!
@@ -15,6 +16,7 @@ mod backups;
 mod describe;
 mod direct;
 mod gather;
+mod invalid;
 mod probes;
 mod sharing;
 mod strangers;
@@ -24,9 +26,10 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
+use futures_util::future::join;
 use quorate_base::panics::OrAbort as _;
 use quorate_consensus::BoxFuture;
-use quorate_doctor::{Certificate, Diagnosis, Exposure, Finding, Path, SyncProblem};
+use quorate_doctor::{Certificate, Diagnosis, Exposure, Finding, InvalidEntry, Path, SyncProblem};
 use quorate_gossip::Gossip;
 use quorate_protocol::{Caller, DoctorReply, DoctorRequest, Refusal, Reply};
 use tokio::sync::{Semaphore, watch};
@@ -35,6 +38,7 @@ use tokio::time::{Instant, sleep_until};
 use self::access::Decision;
 pub use self::backups::LAST_BACKUP_FILE;
 use self::backups::LastBackup;
+pub(crate) use self::invalid::invalid_logins;
 use self::sharing::Shared;
 pub(crate) use self::strangers::Sightings;
 use crate::acl::Acl;
@@ -82,6 +86,7 @@ pub(crate) struct Doctor {
     pub(crate) setup: OnceLock<AgentSetup>,
     diagnosis: Shared<Diagnosis>,
     last_diagnosis: Mutex<Option<Diagnosis>>,
+    invalid_entries: Shared<Vec<InvalidEntry>>,
     server_paths: Shared<Vec<Path>>,
     /// A permit for each client agent that is being probed.
     agent_probes: Semaphore,
@@ -111,6 +116,7 @@ impl Doctor {
             setup: OnceLock::new(),
             diagnosis: Shared::default(),
             last_diagnosis: Mutex::default(),
+            invalid_entries: Shared::default(),
             server_paths: Shared::default(),
             agent_probes: Semaphore::new(probes::AGENTS_MAX),
             disk_turn: Arc::default(),
@@ -129,16 +135,23 @@ impl Doctor {
         })
     }
 
-    /// Each caller's permission is checked. The diagnosis is the same for all who have it.
+    /// Each caller's permission is checked. The diagnosis is the same for all who have it, except for what it says about
+    /// ACL entries.
     async fn diagnose(self: &Arc<Self>, caller: &Caller) -> Result<Arc<Diagnosis>, Refusal> {
         if let Decision::Undecided(why) = self.decide(caller).await? {
             let diagnosis = self.diagnosis_of(Vec::new(), vec![why]);
             return Ok(Diagnosis { agent: String::new(), ..diagnosis }.into());
         }
         let doctor = self.clone();
-        let caller = self.caller_for_servers(caller);
-        let examine = async move { (doctor.examine(&caller).await, Instant::now() + DIAGNOSIS_TTL) };
-        self.diagnosis.get(&self.local.host, Box::pin(examine)).await
+        let asking = self.caller_for_servers(caller);
+        let examine = async move { (doctor.examine(&asking).await, Instant::now() + DIAGNOSIS_TTL) };
+        let (shared, about_acls) =
+            join(self.diagnosis.get(&self.local.host, Box::pin(examine)), self.acl_findings(caller)).await;
+        let mut diagnosis = shared?;
+        if !about_acls.is_empty() {
+            Arc::make_mut(&mut diagnosis).add(about_acls);
+        }
+        Ok(diagnosis)
     }
 
     async fn examine(self: &Arc<Self>, caller: &Caller) -> Diagnosis {

@@ -112,7 +112,8 @@ impl AccessQuery {
     /// If a policy can't be read and applies here, the token was refused already.
     fn matching(&self, policy: &Policy) -> Vec<Arc<Match>> {
         let Ok(parsed) = quorate_acl::parse(&policy.rules) else { return Vec::new() };
-        parsed.rules.matching(self.resource, &self.name).into_iter().map(Arc::new).collect()
+        let limits = parsed.rules.limiting(self.resource, self.access, &self.name);
+        parsed.rules.matching(self.resource, &self.name).into_iter().chain(limits).map(Arc::new).collect()
     }
 
     fn reason(&self, is_allowed: bool, by_precedence: &[Candidate<'_>]) -> String {

@@ -43,11 +43,12 @@ pub(super) async fn allows_by_default(
 
 /// Whether only the default `allow` leads from these rules to these decisions.
 fn shows_allow(rules: &[Arc<str>], decisions: &[bool]) -> bool {
-    let Ok(parsed) = rules.iter().map(|text| quorate_acl::parse(text)).collect::<Result<Vec<_>, _>>() else {
+    let as_in_consul = |text: &Arc<str>| quorate_acl::parse(text).map(|parsed| parsed.rules.without_limits());
+    let Ok(parsed) = rules.iter().map(as_in_consul).collect::<Result<Vec<_>, _>>() else {
         return false;
     };
     let explains = |default| {
-        let authorizer = Authorizer::new(parsed.iter().map(|it| &it.rules), default);
+        let authorizer = Authorizer::new(&parsed, default);
         RESOURCES.map(|resource| authorizer.allows(resource, Access::Write, NAME)) == decisions
     };
     explains(DefaultPolicy::Allow) && !explains(DefaultPolicy::Deny)

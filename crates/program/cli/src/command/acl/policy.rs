@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::legacy;
 use super::routes::{POLICY, Routes};
 use super::show::{Page, Printer, Show};
-use crate::command::output::{Failure, load_text, note, require};
+use crate::command::output::{Failure, load_text, require};
 use crate::flags::{NamedFlags, NamedReadFlags, PolicyCommand, PolicyCreateFlags, PolicyUpdateFlags};
 
 const NO_ID_OR_NAME: &str = "Must specify either the -id or -name parameters";
@@ -33,15 +33,7 @@ async fn create(flags: PolicyCreateFlags) -> Result<(), Failure> {
         datacenters: flags.policy.valid_datacenter,
         ..Policy::default()
     };
-    warn_about(&policy.rules);
     printer.one::<Policy>(&routes.put("acl/policy", &policy).await.map_err(Failure::of("Failed to create new policy"))?)
-}
-
-/// Servers accept a misspelled rule, as Consul's do. If that was meant to deny something, it doesn't.
-fn warn_about(rules: &str) {
-    for warning in quorate_acl::parse(rules).into_iter().flat_map(|parsed| parsed.warnings) {
-        note(format!("Warning: in the rules at {warning}"));
-    }
 }
 
 async fn new_rules(flags: &PolicyCreateFlags) -> Result<String, String> {
@@ -93,7 +85,6 @@ async fn update(flags: PolicyUpdateFlags) -> Result<(), Failure> {
         datacenters: if given.valid_datacenter.is_empty() { old.datacenters } else { given.valid_datacenter },
         ..Policy::default()
     };
-    warn_about(&policy.rules);
     let updated = routes.put(&route, &policy).await;
     printer.one::<Policy>(&updated.map_err(Failure::of(&format!("Error updating policy {id:?}")))?)
 }

@@ -1,33 +1,20 @@
 //! Tries what a snapshot of Consul has for logins and certificates, with the code that will use it.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
-use quorate_auth::{Method, NoWeb, Web, check_rule};
 use quorate_base::Host;
 use quorate_ca::Signer;
-use quorate_state::{AclEntry, Record, fold};
+use quorate_doctor::{EntryKind, InvalidEntry};
+use quorate_state::Record;
+
+use crate::doctor::invalid_logins;
 
 /// The auth methods and binding rules among these records that would fail a login, each with the reason.
 pub fn failing_logins(records: &[Record], host: &Host) -> Vec<String> {
-    let web: Arc<dyn Web> = Arc::new(NoWeb);
-    let mut failures = Vec::new();
-    let mut blank_identities = BTreeMap::new();
-    for record in records {
-        let Record::Acl(AclEntry::AuthMethod(stored)) = record else { continue };
-        match Method::new(&stored.kind, &stored.config.exposed, host, &web) {
-            Ok(method) => drop(blank_identities.insert(fold(&stored.name), method.blank_identity())),
-            Err(error) => failures.push(format!("auth method {:?} ({error})", stored.name)),
-        }
-    }
-    for record in records {
-        if let Record::Acl(AclEntry::BindingRule(rule)) = record
-            && let Some(Err(error)) = blank_identities.get(&fold(&rule.auth_method)).map(|it| check_rule(rule, it))
-        {
-            failures.push(format!("binding rule {} ({error})", rule.id));
-        }
-    }
-    failures
+    let entries = records.iter().filter_map(|record| if let Record::Acl(entry) = record { Some(entry) } else { None });
+    let described = |InvalidEntry { kind, name, problem }| match kind {
+        EntryKind::BindingRule => format!("{} {name} ({problem})", kind.noun()),
+        EntryKind::AuthMethod | EntryKind::Policy => format!("{} {name:?} ({problem})", kind.noun()),
+    };
+    invalid_logins(entries, host).into_iter().map(described).collect()
 }
 
 /// Why the built-in CA among these records could not sign, if there is one.
@@ -42,7 +29,7 @@ pub fn failing_ca(records: &[Record], host: &Host) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_state::{AuthMethod, BindingRule, ServiceCa, ServiceRoot};
+    use quorate_state::{AclEntry, AuthMethod, BindingRule, ServiceCa, ServiceRoot};
 
     use super::*;
 

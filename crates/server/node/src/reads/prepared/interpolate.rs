@@ -22,8 +22,16 @@ pub(super) struct Scope<'a> {
     pub(super) prefix: &'a str,
     /// What the template's regular expression matched, and its groups.
     pub(super) groups: Vec<&'a str>,
+    /// Whether `groups` has all that the expression can ever match, so that asking for a different one is an error.
+    pub(super) is_complete: bool,
     /// How many more bytes may be filled in.
     pub(super) bytes_left: usize,
+}
+
+/// Refuses a `match(N)` that would always be empty. The whole match counts as a group.
+pub(super) fn check_groups(text: &str, group_count: usize) -> Result<(), String> {
+    let groups = vec![""; group_count];
+    Scope { name: "", prefix: "", groups, is_complete: true, bytes_left: QUERY_BYTES_MAX }.interpolate(text).map(drop)
 }
 
 impl Scope<'_> {
@@ -100,7 +108,10 @@ impl<'a> Parser<'a> {
         self.expect("(")?;
         let number: i32 = self.word().parse().map_err(|_| "match takes a number")?;
         self.expect(")")?;
-        Ok(usize::try_from(number).ok().and_then(|number| self.scope.groups.get(number).copied()).unwrap_or(""))
+        match usize::try_from(number).ok().and_then(|number| self.scope.groups.get(number).copied()) {
+            None if self.scope.is_complete => Err(format!("Template.Regexp has no group {number}")),
+            group => Ok(group.unwrap_or("")),
+        }
     }
 
     fn word(&mut self) -> &'a str {
@@ -135,7 +146,15 @@ mod tests {
     use super::*;
 
     fn filled(text: &str) -> Result<String, String> {
-        Scope { name: "geo-é", prefix: "geo-", groups: vec!["o-é", "o"], bytes_left: QUERY_BYTES_MAX }.interpolate(text)
+        let groups = vec!["o-é", "o"];
+        Scope { name: "geo-é", prefix: "geo-", groups, is_complete: false, bytes_left: QUERY_BYTES_MAX }
+            .interpolate(text)
+    }
+
+    #[test]
+    fn a_new_template_may_ask_only_for_groups_that_exist() {
+        assert_eq!(check_groups("${match(0)}${match(1)}", 2), Ok(()));
+        assert_eq!(check_groups("${match(2)}", 2), Err("Template.Regexp has no group 2".to_owned()));
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! forwards them. A name is first resolved to a query ([`Templates::resolve`]), which then selects and orders the
 //! instances of a service ([`Execute::run`]). Failing over is up to `datacenters`.
 
+mod effective;
 mod interpolate;
 mod templates;
 
@@ -23,8 +24,9 @@ use crate::routing::LeaderWait;
 const INDEX: Index = 1;
 
 impl Reads {
-    /// Returns a query that a client wants to store, unless its template is invalid. The state doesn't check that.
+    /// Returns a query that a client wants to store, unless a part of it can't work. The state doesn't check that.
     pub async fn try_template(self: &Arc<Self>, query: Box<PreparedQuery>) -> Result<Box<PreparedQuery>, Refusal> {
+        effective::check(&query).map_err(|problem| Refusal::Other(format!("Invalid prepared query: {problem}")))?;
         if !query.is_template() {
             return Ok(query);
         }

@@ -8,7 +8,7 @@ use quorate_state::{
     FailoverTarget, PreparedQuery, QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, Selector, State, parse_id, validate_query,
 };
 
-use super::interpolate::Scope;
+use super::interpolate::{Scope, check_groups};
 use crate::local::generations::Generations;
 
 /// The only kind of template.
@@ -63,6 +63,13 @@ impl Templates {
     /// Checks a template that a client wants to store. Consul must be able to restore it too. This may take long.
     pub fn check_new(&self, template: &PreparedQuery) -> Result<(), String> {
         self.fill_in(template, &template.name)?;
+        let group_count = match &*template.template.regexp {
+            "" => 0,
+            regexp => self.compiled(regexp.to_owned())?.group_count(),
+        };
+        for text in texts(&mut template.selector.clone()) {
+            check_groups(text, group_count).map_err(|reason| format!("Bad format '{text}' in Service: {reason}"))?;
+        }
         Pattern::check_for_go(&template.template.regexp).map_err(|reason| format!("Bad Regexp: {reason}"))
     }
 
@@ -76,7 +83,7 @@ impl Templates {
             "" => Vec::new(),
             regexp => self.compiled(regexp.to_owned()).map_err(|reason| format!("Bad Regexp: {reason}"))?.groups(name),
         };
-        let mut scope = Scope { name, prefix: &template.name, groups, bytes_left: QUERY_BYTES_MAX };
+        let mut scope = Scope { name, prefix: &template.name, groups, is_complete: false, bytes_left: QUERY_BYTES_MAX };
         let mut query = template.clone();
         for text in texts(&mut query.selector) {
             *text = scope.interpolate(text).map_err(|reason| format!("Bad format '{text}' in Service: {reason}"))?;
@@ -123,7 +130,7 @@ fn find<'s>(state: &'s State, name: &str) -> Result<Option<&'s Arc<PreparedQuery
 }
 
 /// The texts that are filled in: all except the keys of metadata.
-fn texts(selector: &mut Selector) -> impl Iterator<Item = &mut String> {
+pub(super) fn texts(selector: &mut Selector) -> impl Iterator<Item = &mut String> {
     let Selector { service, failover, ignored_checks, near, tags, node_meta, service_meta, peer, .. } = selector;
     let lists = [&mut failover.datacenters, ignored_checks, tags].into_iter().flatten().flatten();
     let values = [node_meta, service_meta].into_iter().flatten().flat_map(|meta| meta.values_mut());
