@@ -88,7 +88,7 @@ def config_entries_steer_requests(stage):
         route({"PathExact": "/flaky"}, NumRetries=1, RetryOnStatusCodes=[503]),
         route({"PathRegex": "/ha.g"}, RequestTimeout="100ms"),
     ]
-    stage.write("service-router", "shop", Routes=routes)
+    stage.restore("service-router", "shop", Routes=routes)
     becomes("it routes", lambda: request(port, "/old/a")[1]["path"], "/new/a")
     headers = request(port, "/old/a", headers=[("x-secret", "1")])[1]["headers"]
     same((headers["x-added"], "x-secret" in headers), ("1", False))

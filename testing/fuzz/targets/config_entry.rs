@@ -3,12 +3,13 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use quorate_mesh::{ConfigRequest, Context, Entry, Identity, archived, chain_options, plan};
+use quorate_mesh::model::ChainOverrides;
+use quorate_mesh::{ConfigRequest, Context, Entry, Identity, archived, plan};
 use quorate_state::State;
 
 fuzz_target!(|bytes: &[u8]| {
     let text = String::from_utf8_lossy(bytes);
-    drop((archived::read(bytes), chain_options(bytes, ""), Identity::parse(&text)));
+    drop((archived::read(bytes), ChainOverrides::from_json(bytes), Identity::parse(&text)));
     let request = match Entry::from_file(&text) {
         Ok(entry) => {
             let again = Entry::from_json(entry.to_json().as_bytes()).unwrap();

@@ -127,7 +127,9 @@ fn complete_service(service: &mut serde_json::Value) {
 
 /// A service in the agent's types, or the agent's error message.
 pub(super) fn service_of(json: &serde_json::Value) -> Result<ServiceDefinition, String> {
-    request_of(json.clone())?.try_into().map_err(|error: quorate_agent::DefinitionError| error.0)
+    let request = request_of(json.clone())?;
+    let service = request.clone().try_into().map_err(|error: quorate_agent::DefinitionError| error.0)?;
+    quorate_mesh::parts::check_registration(&request).map(|()| service)
 }
 
 /// A service as a request would have it.

@@ -54,7 +54,10 @@ impl Decoder {
         let mut decoded = Map::new();
         for part in one_or_many(value) {
             for (key, item) in part.as_object().ok_or_else(|| mismatch(path, Shape::Record(&[])))? {
-                decoded.insert(key.clone(), self.value(item, of, &format!("{path}[{key:.KEY_CHARS_MAX$}]"))?);
+                let path = format!("{path}[{key:.KEY_CHARS_MAX$}]");
+                let item = self.value(item, of, &path)?;
+                ensure!(decoded.get(key).is_none_or(|earlier| *earlier == item), "'{path}' is set twice");
+                decoded.insert(key.clone(), item);
             }
         }
         Ok(Value::Object(decoded))

@@ -1,4 +1,6 @@
 //! Merges `proxy-defaults` and `service-defaults` into the registration of a proxy. The more specific setting wins.
+//!
+//! This works on trees: a proxy's settings are free-form, and the result is stored, so values must pass unchanged.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,6 +11,7 @@ use serde_json::{Value, json};
 use crate::context::Context;
 use crate::kinds::{GLOBAL, Kind};
 use crate::lookup::read;
+use crate::model::ServiceDefaults;
 use crate::tree::{self, DEFAULT, Tree, WILDCARD, is_zero};
 
 /// The fields of `service-defaults` that become a proxy's settings.
@@ -37,7 +40,8 @@ const INHERITED_BYTES_MAX: usize = 4 << 20;
 pub(crate) fn collect(state: &State, context: &Context<'_>, service: &str, upstreams: Option<&[String]>) -> Value {
     let kind = Kind::ServiceDefaults.word();
     let own = read(state, Kind::ServiceDefaults, service);
-    let central = own["UpstreamConfig"].items("Overrides").iter().map(|it| it.text("Name"));
+    let overrides = ServiceDefaults::from_api(&own).upstreams.unwrap_or_default().overrides;
+    let central = overrides.iter().map(|settings| settings.name.as_str());
     let entries: Vec<_> = match upstreams {
         Some(names) => {
             names.iter().map(String::as_str).chain(central).filter_map(|it| state.config_entry(kind, it)).collect()

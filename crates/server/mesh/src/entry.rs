@@ -11,6 +11,7 @@ use crate::encode::encode;
 use crate::flaw::FieldError;
 use crate::kinds::{GLOBAL, Kind};
 use crate::model::{Destination, Protocol, Resolver, Router, ServiceIntentions, Split, Splitter, Step, View};
+use crate::repeats;
 use crate::shape::{KIND, Shape};
 use crate::tree::{self, Tree};
 
@@ -36,6 +37,9 @@ impl Entry {
         let object = quorate_hcl::parse_hcl(text).map_err(|error| error.to_string())?;
         if let Some(again) = object.members.iter().find(|it| KIND.is_called(&it.key) && it.earlier_line.is_some()) {
             return Err(format!("line {}: a second entry starts here; put each in a file of its own", again.line));
+        }
+        if let Some(again) = repeats::in_hcl(&object) {
+            return Err(format!("line {}: '{}' is set twice", again.line, again.key));
         }
         Self::from_value(&tree::from_hcl(&quorate_hcl::Kind::Object(object)))
     }

@@ -9,6 +9,9 @@ use crate::chain;
 use crate::context::ensure;
 use crate::kinds::{GLOBAL, Kind};
 use crate::lookup::Lookup;
+use crate::model::{
+    IngressGateway, IngressListener, IngressService, LinkedService, Protocol, ServiceDefaults, TerminatingGateway,
+};
 use crate::tree::{self, Tree, WILDCARD};
 
 /// How many links one gateway may have. Each listener with a wildcard has one for every service.
@@ -20,23 +23,44 @@ const HOST_NAMES_MAX: usize = 1_024;
 pub fn stored_entry(kind: String, name: String, body: String, stamp: Stamp) -> ConfigEntry {
     let mut links = Links::default();
     match Kind::parse(&kind) {
-        Ok(Kind::IngressGateway | Kind::TerminatingGateway) => {
-            let tree = tree::stored(&body);
-            links.services =
-                listeners(&tree).flat_map(|it| it.items("Services")).map(|it| it.text("Name").into()).collect();
+        Ok(kind @ (Kind::IngressGateway | Kind::TerminatingGateway)) => {
+            links.services = listed(kind.word(), &body).into_iter().map(|it| it.service.name).collect();
         }
         // Searching is much cheaper than parsing.
         Ok(Kind::ServiceDefaults) if body.contains(r#""Destination":"#) => {
-            links.is_destination = tree::stored(&body).has("Destination");
+            links.is_destination = ServiceDefaults::from_api(&tree::stored(&body)).destination.is_some();
         }
         _ => {}
     }
     ConfigEntry { kind, name, body, links, stamp }
 }
 
-/// The parts of a gateway's entry that list services. A terminating gateway has no listeners, and lists them itself.
-fn listeners(tree: &Value) -> impl Iterator<Item = &Value> {
-    tree.items("Listeners").iter().chain([tree])
+/// A service or a wildcard in the entry of a gateway.
+#[derive(Default)]
+struct Listed {
+    service: LinkedService,
+    /// These are of an ingress gateway. A terminating gateway has no listeners.
+    port: u16,
+    protocol: Option<Protocol>,
+    hosts: Vec<String>,
+}
+
+fn listed(kind: &str, body: &str) -> Vec<Listed> {
+    let tree = tree::stored(body);
+    if kind == TERMINATING_GATEWAY {
+        let services = TerminatingGateway::from_api(&tree).services.into_iter();
+        return services.map(|service| Listed { service, ..Listed::default() }).collect();
+    }
+    let mut all = Vec::new();
+    for IngressListener { port, protocol, services, .. } in IngressGateway::from_api(&tree).listeners {
+        all.extend(services.into_iter().map(|IngressService { name, hosts, .. }| Listed {
+            service: LinkedService { name, ..LinkedService::default() },
+            port,
+            protocol: Some(protocol),
+            hosts,
+        }));
+    }
+    all
 }
 
 /// The entry of a gateway. The two kinds never share a name.
@@ -59,45 +83,38 @@ pub(crate) fn topics(state: &State, gateway: &str) -> Vec<Topic> {
 
 /// The links of a gateway as the API shows them.
 pub(crate) fn services(state: &State, gateway: &str) -> Result<Vec<Value>, String> {
-    links(state, gateway, |entry, listener, service, name| link(state, entry, listener, service, name))
+    links(state, gateway, |entry, listed, name| link(state, entry, listed, name))
 }
 
 /// The service of each link of a gateway. It has none if there are too many.
 pub fn linked_services(state: &State, gateway: &str) -> Vec<String> {
-    links(state, gateway, |_, _, _, name| name.to_owned()).unwrap_or_default()
+    links(state, gateway, |_, _, name| name.to_owned()).unwrap_or_default()
 }
 
 /// The links of a gateway, by service and port. A service that is named keeps its own settings, even if a wildcard
-/// includes it too. `link` gets the entry, the listener, the service's part of that, and its name.
-fn links<T>(
-    state: &State,
-    gateway: &str,
-    link: impl Fn(&ConfigEntry, &Value, &Value, &str) -> T,
-) -> Result<Vec<T>, String> {
+/// includes it too. `link` gets the entry, the part of it that includes the service, and the service's name.
+fn links<T>(state: &State, gateway: &str, link: impl Fn(&ConfigEntry, &Listed, &str) -> T) -> Result<Vec<T>, String> {
     let Some((reach, entry)) = entry(state, gateway) else { return Ok(Vec::new()) };
-    let tree = tree::stored(&entry.body);
     let mut wildcard = None;
     let mut links = BTreeMap::new();
-    for listener in listeners(&tree) {
-        for service in listener.items("Services") {
-            let place = |name: &str| (fold(name).into_owned(), listener.int("Port"));
-            let name = service.text("Name");
-            if name != WILDCARD {
-                links.insert(place(name), link(entry, listener, service, name));
-                continue;
-            }
-            let by_protocol = wildcard.get_or_insert_with(|| in_wildcard(state, reach));
-            for name in by_protocol.get(listener.text("Protocol")).into_iter().flatten() {
-                links.entry(place(name)).or_insert_with(|| link(entry, listener, service, name));
-            }
-            ensure!(links.len() <= LINKS_MAX, "the gateway {gateway:?} has more than {LINKS_MAX} links to services");
+    for listed in &listed(&entry.kind, &entry.body) {
+        let place = |name: &str| (fold(name).into_owned(), listed.port);
+        let name = &listed.service.name;
+        if name != WILDCARD {
+            links.insert(place(name), link(entry, listed, name));
+            continue;
         }
+        let by_protocol = wildcard.get_or_insert_with(|| in_wildcard(state, reach));
+        for name in by_protocol.get(&listed.protocol).into_iter().flatten() {
+            links.entry(place(name)).or_insert_with(|| link(entry, listed, name));
+        }
+        ensure!(links.len() <= LINKS_MAX, "the gateway {gateway:?} has more than {LINKS_MAX} links to services");
     }
     Ok(links.into_values().collect())
 }
 
 /// The services that a wildcard includes. For an ingress gateway they are sorted by protocol, and otherwise under none.
-fn in_wildcard(state: &State, reach: Reach) -> BTreeMap<&'static str, Vec<&str>> {
+fn in_wildcard(state: &State, reach: Reach) -> BTreeMap<Option<Protocol>, Vec<&str>> {
     let destinations = state.config_entries_of(Kind::ServiceDefaults.word()).filter(|it| it.links.is_destination);
     let registered = state.service_names().chain(state.virtual_ips().map(|it| &*it.service));
     let names = BTreeSet::from_iter(registered.chain(destinations.map(|entry| &*entry.name)));
@@ -105,23 +122,22 @@ fn in_wildcard(state: &State, reach: Reach) -> BTreeMap<&'static str, Vec<&str>>
     let mut by_protocol = BTreeMap::<_, Vec<_>>::new();
     for name in names.into_iter().filter(|name| *name != WILDCARD && state.is_in_wildcard(reach, name)) {
         let protocol = match reach {
-            Reach::Ingress => chain::summarize(&mut entries, name).map_or("", |chain| chain.protocol.word()),
-            _ => "",
+            Reach::Ingress => chain::summarize(&mut entries, name).ok().map(|chain| chain.protocol),
+            _ => None,
         };
         by_protocol.entry(protocol).or_default().push(name);
     }
     by_protocol
 }
 
-fn link(state: &State, entry: &ConfigEntry, listener: &Value, service: &Value, name: &str) -> Value {
+fn link(state: &State, entry: &ConfigEntry, listed: &Listed, name: &str) -> Value {
+    let Listed { service, port, protocol, hosts } = listed;
     let mut link = json!({"Gateway": {"Name": entry.name}, "Service": {"Name": name}, "GatewayKind": entry.kind});
-    for field in ["Port", "Protocol"] {
-        link.fill(field, listener[field].clone());
-    }
-    for field in ["Hosts", "CAFile", "CertFile", "KeyFile", "SNI"] {
-        link.fill(field, service[field].clone());
-    }
-    link.fill("FromWildcard", (service.text("Name") == WILDCARD).into());
+    let optional = json!({
+        "Port": port, "Protocol": protocol.map(Protocol::word), "Hosts": hosts, "FromWildcard": service.name == WILDCARD,
+        "CAFile": service.ca_file, "CertFile": service.cert_file, "KeyFile": service.key_file, "SNI": service.sni,
+    });
+    optional.pairs().for_each(|(field, value)| link.fill(field, value.clone()));
     if entry.kind == Kind::TerminatingGateway.word() && state.is_destination(name) {
         link.set("ServiceKind", "destination".into());
     }
@@ -137,9 +153,10 @@ pub fn subset_filter(filter: &str) -> String {
 
 /// The hosts that an ingress gateway's entry lists for listeners with the mesh's certificate, without their ports.
 pub fn host_names(tree: &Value) -> BTreeSet<String> {
-    let secure = tree.items("Listeners").iter().filter(|it| tree["TLS"].has("Enabled") || it["TLS"].has("Enabled"));
-    let hosts = secure.flat_map(|it| it.items("Services")).flat_map(|it| it.texts("Hosts"));
-    hosts.filter(|host| *host != WILDCARD).map(without_port).collect()
+    let gateway = IngressGateway::from_api(tree);
+    let secure = gateway.listeners.iter().filter(|listener| gateway.has_mesh_tls(listener));
+    let hosts = secure.flat_map(|it| &it.services).flat_map(|it| &it.hosts);
+    hosts.filter(|host| *host != WILDCARD).map(|host| without_port(host)).collect()
 }
 
 fn without_port(host: &str) -> String {
@@ -162,8 +179,8 @@ pub fn check_host_names(
     let entry = state.config_entry(Kind::IngressGateway.word(), service).filter(|entry| entry.name == service);
     let tree = tree::stored(&entry.ok_or("only the certificate of an ingress gateway can have DNS names")?.body);
     ensure!(names.len() <= HOST_NAMES_MAX, "a certificate may have at most {HOST_NAMES_MAX} DNS names");
-    let listed = tree.items("Listeners").iter().flat_map(|it| it.items("Services")).flat_map(|it| it.texts("Hosts"));
-    let listed = BTreeSet::from_iter(listed.map(without_port));
+    let gateway = IngressGateway::from_api(&tree);
+    let listed = BTreeSet::from_iter(gateway.services().flat_map(|it| &it.hosts).map(|host| without_port(host)));
     let names = BTreeSet::from_iter(names.iter().filter(|name| *name != WILDCARD).map(|name| without_port(name)));
     for name in &names {
         ensure!(listed.contains(name) || name.starts_with("*.ingress."), "the gateway's entry has no host {name:?}");

@@ -10,8 +10,8 @@ use crate::context::{Checked, ensure};
 use crate::entry::Entry;
 use crate::kinds::Kind;
 use crate::lookup::Lookup;
-use crate::model::{Protocol, ServiceIntentions};
-use crate::tree::{self, Tree, WILDCARD};
+use crate::model::{IngressGateway, Protocol, ServiceIntentions};
+use crate::tree::{self, WILDCARD};
 
 /// The total size of the chains that one write may have to compile: enough for tens of thousands of ordinary ones.
 const COMPILED_BYTES_MAX: usize = 128 << 20;
@@ -28,7 +28,7 @@ pub(crate) fn check(state: &State, kind: Kind, name: &str, new: &Value) -> Check
         Kind::Intentions => graph.permissions(name),
         Kind::IngressGateway => {
             name_is_free(state, kind, name, Kind::TerminatingGateway)?;
-            graph.listeners(new, &|_| true, |_| false)
+            graph.listeners(&IngressGateway::from_api(new), &|_| true, |_| false)
         }
         Kind::TerminatingGateway => name_is_free(state, kind, name, Kind::IngressGateway),
         _ => Ok(()),
@@ -112,19 +112,22 @@ impl Graph<'_> {
 
     /// A service behind a TCP listener may change its protocol, or it could never be moved to HTTP.
     fn stored_listeners(&mut self, is_affected: &dyn Fn(&str) -> bool) -> Checked {
-        mentioning(self.entries.state, Kind::IngressGateway, "Services")
-            .try_for_each(|gateway| self.listeners(&tree::stored(&gateway.body), is_affected, |chain| !chain.is_routed))
+        mentioning(self.entries.state, Kind::IngressGateway, "Services").try_for_each(|gateway| {
+            self.listeners(&IngressGateway::from_api(&tree::stored(&gateway.body)), is_affected, |chain| {
+                !chain.is_routed
+            })
+        })
     }
 
     fn listeners(
         &mut self,
-        gateway: &Value,
+        gateway: &IngressGateway,
         is_affected: &dyn Fn(&str) -> bool,
         fits_tcp: fn(&Summary) -> bool,
     ) -> Checked {
-        for listener in gateway.items("Listeners") {
-            let wanted = Protocol::parse(listener.text("Protocol")).unwrap_or_default();
-            let names = listener.items("Services").iter().map(|service| service.text("Name"));
+        for listener in &gateway.listeners {
+            let wanted = listener.protocol;
+            let names = listener.services.iter().map(|service| service.name.as_str());
             for name in names.filter(|name| *name != WILDCARD && is_affected(name)) {
                 let chain = self.chain(name)?;
                 ensure!(

@@ -32,6 +32,7 @@ mod permissions;
 mod plan;
 mod query;
 pub mod remote;
+mod repeats;
 #[cfg(feature = "schema")]
 pub mod schema;
 pub mod services;

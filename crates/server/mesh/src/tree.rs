@@ -7,6 +7,8 @@ use quorate_hcl::Kind;
 pub(crate) use quorate_json::{is_blank, is_zero};
 use serde_json::{Map, Value};
 
+use crate::repeats::NoRepeats;
+
 /// The name that stands for all services.
 pub(crate) const WILDCARD: &str = "*";
 /// The only namespace, and the only partition.
@@ -129,7 +131,10 @@ pub(crate) fn stored(text: &str) -> Value {
 pub(crate) fn parse(json: &[u8]) -> Result<Value, String> {
     match json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json).trim_ascii_end() {
         [] => Err("EOF".into()),
-        json => quorate_json::from_slice(json).map_err(|error| error.to_string()),
+        json => {
+            let tree = quorate_json::from_slice(json).map_err(|error| error.to_string())?;
+            quorate_json::from_slice(json).map(|NoRepeats| tree).map_err(|error| error.to_string())
+        }
     }
 }
 

@@ -2,15 +2,16 @@
 //! Consul or an earlier release.
 
 use quorate_state::State;
-use serde_json::Value;
 
 use crate::check::flaws;
 use crate::entry::Entry;
 use crate::intentions::http;
 use crate::kinds::Kind;
 use crate::lookup::Lookup;
-use crate::model::{Action, Extension, ServiceDefaults, ServiceIntentions, Source};
-use crate::tree::{Tree, is_blank};
+use crate::model::{
+    Action, Extension, LinkedService, Mesh, ProxyDefaults, ServiceDefaults, ServiceIntentions, Source,
+    TerminatingGateway,
+};
 
 /// A warning must fit into a header. So it lists only this many names, and this much of each.
 const NAMES_MAX: usize = 8;
@@ -22,10 +23,11 @@ pub fn warnings(entry: &Entry) -> Vec<String> {
     let unused = |reason: &str| vec![format!("it is stored, but has no effect: {reason}")];
     let texts = match entry.kind {
         Kind::Intentions => of_intentions(&entry.view()),
-        Kind::ServiceDefaults | Kind::ProxyDefaults => of_extensions(&entry.tree),
-        Kind::Mesh => of_mesh(&entry.tree),
+        Kind::ServiceDefaults => of_extensions(&entry.view::<ServiceDefaults>().envoy_extensions),
+        Kind::ProxyDefaults => of_extensions(&entry.view::<ProxyDefaults>().envoy_extensions),
+        Kind::Mesh => of_mesh(&entry.view()),
         Kind::Router | Kind::Splitter | Kind::Resolver | Kind::IngressGateway => Vec::new(),
-        Kind::TerminatingGateway => of_origination(&entry.tree),
+        Kind::TerminatingGateway => of_origination(&entry.view()),
         Kind::JwtProvider => unused("Quorate does not verify JWTs in the mesh"),
         Kind::ApiGateway | Kind::HttpRoute | Kind::TcpRoute | Kind::InlineCertificate | Kind::FileCertificate => {
             unused("Quorate does not serve the API gateway")
@@ -70,27 +72,30 @@ fn of_intentions(entry: &ServiceIntentions) -> Vec<String> {
     texts
 }
 
-fn of_origination(tree: &Value) -> Vec<String> {
-    let with_only = |field, lacking| {
-        let services = tree.items("Services").iter().filter(|it| it.has(field) && !it.has(lacking));
-        Vec::from_iter(services.map(|service| service.text("Name")))
+fn of_origination(gateway: &TerminatingGateway) -> Vec<String> {
+    let having = |applies: fn(&&LinkedService) -> bool| {
+        Vec::from_iter(gateway.services.iter().filter(applies).map(|service| service.name.as_str()))
     };
-    let plain =
-        listed("without CAFile, SNI has no effect, and these services get plain text", &with_only("SNI", "CAFile"));
+    let plain = listed(
+        "without CAFile, SNI has no effect, and these services get plain text",
+        &having(|it| it.ca_file.is_empty() && !it.sni.is_empty()),
+    );
     let unnamed = listed(
         "without SNI, these services may show any certificate that a CA in CAFile has signed",
-        &with_only("CAFile", "SNI"),
+        &having(|it| it.sni.is_empty() && !it.ca_file.is_empty()),
     );
     plain.into_iter().chain(unnamed).collect()
 }
 
-fn of_mesh(tree: &Value) -> Vec<String> {
-    let names = Vec::from_iter(["Peering", "ValidateClusters"].into_iter().filter(|name| !is_blank(&tree[*name])));
-    Vec::from_iter(listed("these settings are stored, but have no effect", &names))
+fn of_mesh(mesh: &Mesh) -> Vec<String> {
+    let has_peering = mesh.peering.as_ref().is_some_and(|peering| peering.through_mesh_gateways);
+    let names =
+        has_peering.then_some("Peering").into_iter().chain(mesh.validate_clusters.then_some("ValidateClusters"));
+    Vec::from_iter(listed("these settings are stored, but have no effect", &Vec::from_iter(names)))
 }
 
-fn of_extensions(tree: &Value) -> Vec<String> {
-    let is_required = tree.items("EnvoyExtensions").iter().any(|extension| Extension::from_api(extension).required);
+fn of_extensions(extensions: &[Extension]) -> Vec<String> {
+    let is_required = extensions.iter().any(|extension| extension.required);
     Vec::from_iter(is_required.then(|| "an extension is required, so its Envoy sidecars deny all connections".into()))
 }
 

@@ -5,36 +5,6 @@ use crate::shape::{Field, KIND, META, NAME, TEXTS, always, block, flag, if_given
 
 const NO_LIMITS: &str = "set limits.request_limits on the servers instead";
 
-pub(crate) const MESH: &[Field] = &[
-    KIND,
-    always("TransparentProxy", Record(TRANSPARENT_PROXY)),
-    flag("AllowEnablingPermissiveMutualTLS"),
-    flag("ValidateClusters"),
-    block("TLS", TLS),
-    block("HTTP", HTTP),
-    block("Peering", PEERING),
-    META,
-];
-
-const TRANSPARENT_PROXY: &[Field] = &[always("MeshDestinationsOnly", Flag)];
-
-const TLS: &[Field] = &[block("Incoming", TLS_VERSIONS), block("Outgoing", TLS_VERSIONS)];
-
-const TLS_VERSIONS: &[Field] = &[text("TLSMinVersion"), text("TLSMaxVersion"), if_set("CipherSuites", TEXTS)];
-
-const HTTP: &[Field] = &[always("SanitizeXForwardedClientCert", Flag), block("Incoming", INCOMING_HTTP)];
-
-const INCOMING_HTTP: &[Field] = &[block("RequestNormalization", NORMALIZATION)];
-
-const NORMALIZATION: &[Field] = &[
-    flag("InsecureDisablePathNormalization"),
-    flag("MergeSlashes"),
-    text("PathWithEscapedSlashesAction"),
-    text("HeadersWithUnderscoresAction"),
-];
-
-const PEERING: &[Field] = &[always("PeerThroughMeshGateways", Flag)];
-
 pub(crate) const EXPORTED_SERVICES: &[Field] = &[KIND, NAME, if_set("Services", List(&Record(EXPORTED_SERVICE))), META];
 
 const EXPORTED_SERVICE: &[Field] = &[NAME, text("Namespace"), if_set("Consumers", List(&Record(CONSUMER)))];

@@ -1,66 +1,13 @@
-//! The fields of gateways, their routes and their certificates. No API gateway runs, so none has a status.
+//! The fields of API gateways, their routes and their certificates. None runs, so none has a status.
 
-use crate::model::{HeaderEdits, JwtRequirement, Limits, PassiveHealthCheck};
+use crate::model::{GatewayTls, HeaderEdits, JwtRequirement, Limits, Sds, ServiceTls};
 use crate::shape::Shape::{Count, Flag, Int, List, Lower, Nanoseconds, Record, Text, Upper};
 use crate::shape::{Field, KIND, META, NAME, TEXTS, always, block, flag, if_given, if_set, read_only, text};
-
-pub(crate) const INGRESS_GATEWAY: &[Field] = &[
-    KIND,
-    NAME,
-    always("TLS", Record(GATEWAY_TLS)),
-    always("Listeners", List(&Record(INGRESS_LISTENER))),
-    block("Defaults", INGRESS_DEFAULTS),
-    META,
-];
-
-const INGRESS_DEFAULTS: &[Field] = &[
-    always("MaxConnections", Count),
-    always("MaxPendingRequests", Count),
-    always("MaxConcurrentRequests", Count),
-    block("PassiveHealthCheck", PassiveHealthCheck::FIELDS),
-];
-
-const INGRESS_LISTENER: &[Field] = &[
-    always("Port", Int).between(1, 65_535),
-    always("Protocol", Lower),
-    block("TLS", GATEWAY_TLS),
-    always("Services", List(&Record(INGRESS_SERVICE))),
-];
-
-const INGRESS_SERVICE: &[Field] = &[
-    NAME,
-    always("Hosts", TEXTS),
-    block("TLS", SERVICE_TLS),
-    block("RequestHeaders", HeaderEdits::FIELDS),
-    block("ResponseHeaders", HeaderEdits::FIELDS),
-    if_set("MaxConnections", Count),
-    if_set("MaxPendingRequests", Count),
-    if_set("MaxConcurrentRequests", Count),
-    block("PassiveHealthCheck", PassiveHealthCheck::FIELDS),
-    META,
-];
-
-const GATEWAY_TLS: &[Field] = &[
-    always("Enabled", Flag),
-    block("SDS", SDS),
-    text("TLSMinVersion"),
-    text("TLSMaxVersion"),
-    if_set("CipherSuites", TEXTS),
-];
-
-const SERVICE_TLS: &[Field] = &[block("SDS", SDS)];
-
-const SDS: &[Field] = &[text("ClusterName"), text("CertResource")];
-
-pub(crate) const TERMINATING_GATEWAY: &[Field] = &[KIND, NAME, always("Services", List(&Record(LINKED_SERVICE))), META];
-
-const LINKED_SERVICE: &[Field] =
-    &[text("Name"), text("CAFile"), text("CertFile"), text("KeyFile"), text("SNI"), flag("DisableAutoHostRewrite")];
 
 pub(crate) const API_GATEWAY: &[Field] = &[
     KIND,
     NAME,
-    always("TLS", Record(GATEWAY_TLS)),
+    always("TLS", Record(GatewayTls::FIELDS)),
     always("Listeners", List(&Record(API_LISTENER))),
     block("Defaults", Limits::FIELDS),
     block("ExtAuthz", SWITCH),
@@ -83,7 +30,7 @@ const API_LISTENER: &[Field] = &[
 
 const LISTENER_TLS: &[Field] = &[
     always("Certificates", List(&Record(REFERENCE))),
-    block("SDS", SDS),
+    block("SDS", Sds::FIELDS),
     text("MaxVersion").or("TLSMaxVersion"),
     text("MinVersion").or("TLSMinVersion"),
     if_set("CipherSuites", TEXTS),
@@ -104,7 +51,7 @@ pub(crate) const TCP_ROUTE: &[Field] = &[
     META,
 ];
 
-const TCP_SERVICE: &[Field] = &[NAME, block("TLS", SERVICE_TLS), block("Limits", Limits::FIELDS)];
+const TCP_SERVICE: &[Field] = &[NAME, block("TLS", ServiceTls::FIELDS), block("Limits", Limits::FIELDS)];
 
 pub(crate) const HTTP_ROUTE: &[Field] = &[
     KIND,
@@ -128,7 +75,7 @@ const HTTP_SERVICE: &[Field] = &[
     always("Weight", Int),
     always("Filters", Record(FILTERS)),
     always("ResponseFilters", Record(RESPONSE_FILTERS)),
-    block("TLS", SERVICE_TLS),
+    block("TLS", ServiceTls::FIELDS),
     block("Limits", Limits::FIELDS),
 ];
 

@@ -6,7 +6,10 @@ mod jwt;
 
 use quorate_base::spelling::did_you_mean;
 
-use crate::model::{ProxyDefaults, Resolver, Router, ServiceDefaults, ServiceIntentions, Splitter, View};
+use crate::model::{
+    IngressGateway, Mesh, ProxyDefaults, Resolver, Router, ServiceDefaults, ServiceIntentions, Splitter,
+    TerminatingGateway, View,
+};
 use crate::shape::Field;
 
 /// The name of an entry that applies to everything.
@@ -64,14 +67,14 @@ static KINDS: [(Kind, &str, &[Field]); 19] = [
     (Kind::Resolver, "service-resolver", Resolver::FIELDS),
     (Kind::Intentions, "service-intentions", ServiceIntentions::FIELDS),
     (Kind::JwtProvider, "jwt-provider", jwt::JWT_PROVIDER),
-    (Kind::IngressGateway, "ingress-gateway", gateways::INGRESS_GATEWAY),
-    (Kind::TerminatingGateway, "terminating-gateway", gateways::TERMINATING_GATEWAY),
+    (Kind::IngressGateway, "ingress-gateway", IngressGateway::FIELDS),
+    (Kind::TerminatingGateway, "terminating-gateway", TerminatingGateway::FIELDS),
     (Kind::ApiGateway, "api-gateway", gateways::API_GATEWAY),
     (Kind::HttpRoute, "http-route", gateways::HTTP_ROUTE),
     (Kind::TcpRoute, "tcp-route", gateways::TCP_ROUTE),
     (Kind::InlineCertificate, "inline-certificate", gateways::CERTIFICATE),
     (Kind::FileCertificate, "file-system-certificate", gateways::CERTIFICATE),
-    (Kind::Mesh, "mesh", cluster::MESH),
+    (Kind::Mesh, "mesh", Mesh::FIELDS),
     (Kind::ExportedServices, "exported-services", cluster::EXPORTED_SERVICES),
     (Kind::SamenessGroup, "sameness-group", cluster::SAMENESS_GROUP),
     (Kind::RequestLimit, "control-plane-request-limit", cluster::REQUEST_LIMIT),

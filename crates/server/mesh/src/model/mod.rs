@@ -1,4 +1,4 @@
-//! The types of routers, splitters, resolvers, defaults, intentions and discovery chains.
+//! The types of routers, splitters, resolvers, defaults, intentions, gateways and discovery chains.
 //!
 //! Each struct is declared once, with `record!`. The declaration also gives the table by which its JSON is decoded,
 //! checked, shown and archived.
@@ -9,6 +9,7 @@
 
 mod chain;
 mod defaults;
+mod gateways;
 mod intentions;
 mod matching;
 mod record;
@@ -18,6 +19,7 @@ mod words;
 
 pub use self::chain::*;
 pub use self::defaults::*;
+pub use self::gateways::*;
 pub use self::intentions::*;
 pub(crate) use self::matching::Tested;
 pub use self::matching::{Comparison, HeaderMatch, HttpMatch, PermissionHeader, PermissionMatch, QueryMatch, Test};

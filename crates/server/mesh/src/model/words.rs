@@ -165,6 +165,22 @@ words! {
         Unavailable = "unavailable",
     }
 
+    /// What happens to a path with `%2F` or `%5C`.
+    pub enum EscapedSlashes: Text {
+        ProxyDefault = "IMPLEMENTATION_SPECIFIC_DEFAULT",
+        Keep = "KEEP_UNCHANGED",
+        Reject = "REJECT_REQUEST",
+        Redirect = "UNESCAPE_AND_REDIRECT",
+        Forward = "UNESCAPE_AND_FORWARD",
+    }
+
+    /// What happens to a header with an underscore in its name.
+    pub enum Underscores: Text {
+        Allow = "ALLOW",
+        Reject = "REJECT_REQUEST",
+        Drop = "DROP_HEADER",
+    }
+
     /// The stage of a discovery chain that a node belongs to.
     pub enum NodeKind: Text {
         Router = "router",

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::model::{Chain, ChainOverrides, GatewayMode, Protocol, ProxyConfig, UpstreamConfig};
+use crate::model::{Chain, ChainOverrides, GatewayMode, Intention, Protocol, ProxyConfig, UpstreamConfig};
 use crate::shape::{Field, Shape};
 use crate::{Kind, Verdict, warnings};
 
@@ -24,6 +24,11 @@ service-defaults | mutual_tls_mode = "permissive" | MutualTLSMode: it can't take
 service-defaults | rate_limits { instance_level { requests_per_second = 1 } } | RateLimits: it can't take effect
 service-defaults | protocl = "http" | invalid config key "protocl"; did you mean "Protocol"?
 service-defaults | partition = "other" | invalid config key "partition"
+service-defaults | protocol = "http" protocol = "tcp" | line 3: 'protocol' is set twice
+service-resolver | subsets "a" { only_passing = true } subsets "a" {} | 'Subsets[a]' is set twice
+service-intentions | sources { name = "a" action = "deny" action = "allow" } | 'action' is set twice
+service-intentions | sources { name = "a\nb" action = "deny" } | Sources[0].Name must not contain control characters
+mesh | http { incoming { request_normalization { headers_with_underscores_action = "allow" } } } | did you mean "ALLOW"?
 service-default | | did you mean "service-defaults"?
 proxy-defaults | config { protocol = "htp" } | Config.protocol: "htp"
 proxy-defaults | config { local_conect_timeout_ms = 1 } | did you mean "local_connect_timeout_ms"?
@@ -75,8 +80,16 @@ fn what_cannot_work_is_refused_with_its_path() {
         let [kind, fields, error] = Vec::from_iter(line.split('|').map(str::trim))[..] else { panic!("{line}") };
         let mut cluster = Cluster::default();
         cluster.put("proxy-defaults", HTTP).unwrap();
-        assert_refused(cluster.put(kind, &format!("name = \"global\"\n{fields}")), error);
+        let name = if kind == "mesh" { "" } else { r#"name = "global""# };
+        assert_refused(cluster.put(kind, &format!("{name}\n{fields}")), error);
     }
+}
+
+#[test]
+fn a_repeated_key_in_json_is_refused() {
+    let error =
+        Intention::from_json(br#"{"Meta": {"a": [1.5, -1, null]}, "Action": "deny", "Action": "allow"}"#).unwrap_err();
+    assert!(error.starts_with("'Action' is set twice"), "{error}");
 }
 
 #[test]

@@ -18,7 +18,7 @@ use crate::{
 const OPEN: Context<'_> =
     Context { datacenter: "dc1", trust_domain: "own.consul", allows_by_default: true, allows: &|_, _, _| true };
 const HTTP: &str = r#"name = "global" config { protocol = "http" }"#;
-const PROVIDER: &str = r#"name = "sso" json_web_key_set { local { filename = "keys" } }"#;
+const PROVIDER: &str = r#"json_web_key_set { local { filename = "keys" } }"#;
 
 #[derive(Default)]
 struct Cluster(BTreeMap<(String, String), ConfigEntry>);
@@ -98,20 +98,17 @@ fn newer_kinds_are_validated_and_stored_with_a_warning() {
         ("jwt-provider", PROVIDER, "locations {}", "exactly one"),
         ("sameness-group", r#"members { peer = "a" }"#, "members {}", "either"),
         ("control-plane-request-limit", "kv { read_rate = 0.5 }", r#"mode = "odd""#, "Invalid Mode"),
-        ("rate-limit", "config { readRate = 0 }", r#"name = "a""#, "invalid name"),
-        (
-            "exported-services",
-            r#"name = "default" services { name = "a" consumers { peer_name = "p" } }"#,
-            "services {}",
-            "empty",
-        ),
+        ("rate-limit", "config { readRate = 0 }", "config { writeRate = 1 }", "single object"),
+        ("exported-services", r#"services { name = "a" consumers { peer_name = "p" } }"#, "services {}", "empty"),
     ] {
         let mut cluster = Cluster::default();
-        let valid = format!("name = \"global\"\n{valid}\n");
+        let name = if kind == "exported-services" { "default" } else { "global" };
+        let valid = format!("name = {name:?}\n{valid}\n");
         assert!(cluster.put(kind, &valid).unwrap().contains("has no effect"), "{kind}");
         assert_eq!(cluster.0.keys().next().unwrap().0, kind);
         assert_refused(cluster.put(kind, &(valid + addition)), error);
     }
+    assert_refused(Cluster::default().put("rate-limit", r#"name = "a""#), "invalid name");
     assert_refused(Cluster::default().put("inline-certificate", r#"name = "a""#), "no certificate");
     assert_refused(Cluster::default().put("mesh", r#"kind = "mesh""#), "line 2: a second entry");
 }
@@ -153,7 +150,7 @@ fn intentions_that_cannot_be_enforced_deny() {
     assert!(!cluster.allows("own", "far", "db"), "a peer's intention must not let in a local namesake");
 
     let with_jwt = r#"name = "api" jwt { providers { name = "sso" } } sources { name = "web" action = "allow" }"#;
-    cluster.put("jwt-provider", PROVIDER).unwrap();
+    cluster.put("jwt-provider", &format!(r#"name = "sso" {PROVIDER}"#)).unwrap();
     assert!(warnings_of(&cluster.store("service-intentions", with_jwt)).contains("deny all"));
     assert!(!cluster.allows("own", "web", "api"));
     assert_refused(

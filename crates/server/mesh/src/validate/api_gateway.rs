@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_tls::{OwnCertificate, pem};
 use serde_json::Value;
 
+use super::gateways::versions;
 use super::parts::{METHODS, each, has_inner_wildcard, is_host_name, is_label, one_of, tls};
 use crate::context::{Checked, ensure};
-use crate::entry::is_http;
 use crate::kinds::Kind;
+use crate::model::{GatewayTls, Protocol};
 use crate::tree::Tree;
 
 /// Enough for an RSA key of 16,384 bits. Checking a larger one would take long.
@@ -16,7 +17,7 @@ const KEY_BYTES_MAX: usize = 16 << 10;
 
 pub(super) fn gateway(tree: &Value) -> Checked {
     ensure!(tree.has("Listeners"), "api gateway must have at least one listener");
-    tls(&tree["TLS"])?;
+    versions(&GatewayTls::from_api(&tree["TLS"]))?;
     let mut names = BTreeSet::new();
     let mut ports = BTreeMap::new();
     for it in tree.items("Listeners") {
@@ -41,7 +42,10 @@ fn listener(listener: &Value) -> Checked {
     let port = listener.int("Port");
     match protocol {
         "tcp" => ensure!(host.is_empty(), "hostname specification is not supported when using TCP"),
-        _ => ensure!(is_http(protocol), "unsupported listener protocol {protocol:?}, must be tcp, http, http2 or grpc"),
+        _ => ensure!(
+            Protocol::parse(protocol).is_some(),
+            "unsupported listener protocol {protocol:?}, must be tcp, http, http2 or grpc"
+        ),
     }
     ensure!((1..=65_535).contains(&port), "listener port {port} not in the range 1-65535");
     ensure!(
@@ -52,7 +56,8 @@ fn listener(listener: &Value) -> Checked {
         ensure!(certificate.has("Name"), "certificate reference must have a name");
         one_of(certificate, "Kind", &[Kind::InlineCertificate.word(), Kind::FileCertificate.word()])
     })?;
-    tls(&listener["TLS"])
+    let settings = &listener["TLS"];
+    tls(settings.text("MinVersion"), settings.text("MaxVersion"), &GatewayTls::from_api(settings).cipher_suites)
 }
 
 pub(super) fn route(tree: &Value) -> Checked {

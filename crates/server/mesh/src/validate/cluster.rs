@@ -6,22 +6,17 @@ use serde_json::Value;
 
 use super::parts::{each, one_of, tls};
 use crate::context::{Checked, ensure};
+use crate::model::{Mesh, MeshTls, TlsVersions};
 use crate::tree::{DEFAULT, Tree, WILDCARD};
 
-pub(super) fn mesh(tree: &Value) -> Checked {
-    for (direction, settings) in tree["TLS"].pairs() {
-        tls(settings).map_err(|error| format!("error in {} TLS configuration: {error}", direction.to_lowercase()))?;
+pub(super) fn mesh(mesh: &Mesh) -> Checked {
+    let MeshTls { incoming, outgoing } = mesh.tls.clone().unwrap_or_default();
+    for (direction, settings) in [("incoming", incoming), ("outgoing", outgoing)] {
+        let TlsVersions { min_version, max_version, cipher_suites } = settings.unwrap_or_default();
+        tls(&min_version, &max_version, &cipher_suites)
+            .map_err(|error| format!("error in {direction} TLS configuration: {error}"))?;
     }
-    let requests = &tree["HTTP"]["Incoming"]["RequestNormalization"];
-    let on_slashes = [
-        "IMPLEMENTATION_SPECIFIC_DEFAULT",
-        "KEEP_UNCHANGED",
-        "REJECT_REQUEST",
-        "UNESCAPE_AND_REDIRECT",
-        "UNESCAPE_AND_FORWARD",
-    ];
-    one_of(requests, "PathWithEscapedSlashesAction", &on_slashes)?;
-    one_of(requests, "HeadersWithUnderscoresAction", &["ALLOW", "REJECT_REQUEST", "DROP_HEADER"])
+    Ok(())
 }
 
 pub(super) fn exported_services(tree: &Value) -> Checked {

@@ -52,6 +52,7 @@ pub(crate) fn errors_of_intention(intention: &Intention) -> Vec<String> {
 
 fn source(source: &Source, destination: &str) -> Checked {
     ensure!(!source.name.is_empty(), "Name is required");
+    ensure!(!source.name.contains(char::is_control), "Name must not contain control characters");
     whole_wildcard(&source.name, "Name")?;
     ensure!(!source.peer.contains('*'), "Peer: cannot use wildcard '*' in peer");
     description(&source.description)?;

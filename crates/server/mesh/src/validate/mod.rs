@@ -37,6 +37,10 @@ pub(crate) fn validate_change(entry: &Entry, stored: &ServiceIntentions) -> Chec
     let tree = &entry.tree;
     ensure!(!entry.name().is_empty(), "Name is required");
     ensure!(entry.name().len() <= NAME_BYTES_MAX, "Name exceeds maximum length {NAME_BYTES_MAX}");
+    ensure!(
+        entry.name() == stored.name || !entry.name().contains(char::is_control),
+        "Name must not contain control characters"
+    );
     no_null_item(tree)?;
     none_of(&parts::errors_of_meta(&Texts::read(&tree["Meta"]).unwrap_or_default()))?;
     if entry.kind != Kind::Intentions {
@@ -50,14 +54,14 @@ pub(crate) fn validate_change(entry: &Entry, stored: &ServiceIntentions) -> Chec
         Kind::Resolver => routing::resolver(&entry.view()),
         Kind::Intentions => changed_intentions(entry, stored),
         Kind::JwtProvider => jwt::provider(tree),
-        Kind::IngressGateway => gateways::ingress(tree),
-        Kind::TerminatingGateway => gateways::terminating(tree),
+        Kind::IngressGateway => gateways::ingress(&entry.view()),
+        Kind::TerminatingGateway => gateways::terminating(&entry.view()),
         Kind::ApiGateway => api_gateway::gateway(tree),
         Kind::HttpRoute | Kind::TcpRoute => api_gateway::route(tree),
         Kind::InlineCertificate => api_gateway::inline_certificate(tree),
         // The files are on the gateway's host.
         Kind::FileCertificate => Ok(()),
-        Kind::Mesh => cluster::mesh(tree),
+        Kind::Mesh => cluster::mesh(&entry.view()),
         Kind::ExportedServices => cluster::exported_services(tree),
         Kind::SamenessGroup => cluster::sameness_group(tree),
         Kind::RequestLimit => cluster::request_limit(tree),

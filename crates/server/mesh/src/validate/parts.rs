@@ -72,9 +72,7 @@ pub(super) fn has_inner_wildcard(host: &str) -> bool {
     host.strip_prefix("*.").unwrap_or(host).contains('*')
 }
 
-pub(super) fn tls(tls: &Value) -> Checked {
-    let min = tls.text_or("TLSMinVersion", tls.text("MinVersion"));
-    let max = tls.text_or("TLSMaxVersion", tls.text("MaxVersion"));
+pub(super) fn tls(min: &str, max: &str, suites: &[String]) -> Checked {
     for version in [min, max] {
         ensure!(
             version.is_empty() || TLS_VERSIONS.contains(&version),
@@ -87,12 +85,11 @@ pub(super) fn tls(tls: &Value) -> Checked {
         !max.starts_with("TLSv") || min <= max,
         "configuring max version {max} less than the configured min version {min} is invalid"
     );
-    let mut suites = tls.texts("CipherSuites");
     ensure!(
         suites.is_empty() || min != "TLSv1_3",
         "configuring CipherSuites is only applicable to connections negotiated with TLS 1.2 or earlier, TLSMinVersion is set to {min}"
     );
-    suites.retain(|suite| !is_envoy_suite(suite));
+    let suites = Vec::from_iter(suites.iter().map(String::as_str).filter(|suite| !is_envoy_suite(suite)));
     ensure!(suites.is_empty(), "no matching Envoy TLS cipher suite found for {}", suites.join(","));
     Ok(())
 }
