@@ -1,12 +1,16 @@
-//! Connections. Each carries one call, and ends with it.
+//! Connections. Envoy makes one call on each. A gRPC program makes one for each service that it calls, and some of gRPC's
+//! libraries put them all on one connection.
 
 use std::future::poll_fn;
 use std::io;
+use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use h2::server::{Builder, Connection};
 use h2::{Ping, PingPong};
 use quorate_agent::{Agent, EnvoyStatus};
@@ -17,8 +21,8 @@ use quorate_base::panics::{OrAbort as _, contain};
 use quorate_grpc::Code;
 use quorate_node::Handle;
 use quorate_protocol::BoxFuture;
-use tokio::sync::Semaphore;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{debug, warn};
 
 use crate::call::{ARRIVING_BYTES_MAX, Call, Status};
@@ -27,9 +31,15 @@ use crate::plan::Site;
 use crate::resources::Encoder;
 use crate::streams::{self, Shared};
 
-/// How long a client may take from connecting to calling.
-const OPENING_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long it may take to read the status that ends its call.
+/// How many calls a connection may have.
+const CONNECTION_CALLS_MAX: usize = 256;
+/// How many calls all connections may have besides their first. So no program can take the place of an Envoy.
+const FURTHER_CALLS_MAX: usize = 16_384;
+/// The limit in HTTP/2. A client that reaches it waits in silence, so it is higher than ours, which gets it an error.
+const HTTP2_STREAMS_MAX: u32 = 2 * CONNECTION_CALLS_MAX as u32;
+/// How long a client may take for its handshakes, and how long a connection may be without a call.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the client may then take to close it.
 const CLOSING_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often it must show that it is still there, and how soon.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
@@ -51,6 +61,7 @@ struct Inner {
     host: Host,
     connections: Arc<Semaphore>,
     connections_max: usize,
+    further_calls: Arc<Semaphore>,
     arriving: Arc<Semaphore>,
     calls: AtomicU64,
     quiet_until: Mutex<Instant>,
@@ -73,6 +84,7 @@ impl Server {
             host,
             connections: Arc::new(Semaphore::new(connections_max)),
             connections_max,
+            further_calls: Arc::new(Semaphore::new(FURTHER_CALLS_MAX)),
             arriving: Arc::new(Semaphore::new(ARRIVING_BYTES_MAX)),
             calls: AtomicU64::new(0),
             quiet_until: Mutex::new(Instant::now()),
@@ -113,34 +125,49 @@ impl Server {
 
 impl Inner {
     async fn serve(&self, opening: BoxFuture<'static, io::Result<Socket>>) -> io::Result<()> {
-        let (mut connection, mut call) = timeout(OPENING_TIMEOUT, Box::pin(self.open(opening))).await??;
-        let pings = connection.ping_pong().ok_or(io::ErrorKind::Unsupported)?;
-        let number = self.calls.fetch_add(1, Ordering::Relaxed);
-        let status = tokio::select! {
-            status = streams::serve(&self.shared, &mut call, number) => status,
-            // Only a client that has given up its call can begin another.
-            _ = connection.accept() => return Ok(()),
-            ended = keep_alive(pings) => return ended,
-        };
-        self.end(&mut call, &status);
+        let mut idle_until = Instant::now() + IDLE_TIMEOUT;
+        let mut connection = timeout(IDLE_TIMEOUT, Box::pin(open(opening))).await??;
+        let mut pings = pin!(keep_alive(connection.ping_pong().ok_or(io::ErrorKind::Unsupported)?));
+        let mut calls = FuturesUnordered::new();
+        loop {
+            tokio::select! {
+                // A call that has ended makes room before the next is counted.
+                biased;
+                Some(()) = calls.next() => idle_until = Instant::now() + IDLE_TIMEOUT,
+                accepted = connection.accept() => {
+                    let Some((request, respond)) = accepted.transpose().map_err(io::Error::other)? else { return Ok(()) };
+                    // This fails if the client has cancelled the call already.
+                    let Ok(mut call) = Call::open(request, respond, self.arriving.clone()) else { continue };
+                    match self.admit(calls.len()) {
+                        Ok(permit) => calls.push(self.answer(call, permit)),
+                        Err(status) => self.end(&mut call, &status),
+                    }
+                }
+                ended = &mut pings => return ended,
+                () = sleep_until(idle_until), if calls.is_empty() => break,
+            }
+        }
         connection.graceful_shutdown();
         timeout(CLOSING_TIMEOUT, poll_fn(|context| connection.poll_closed(context))).await?.map_err(io::Error::other)
     }
 
-    async fn open(
-        &self,
-        opening: BoxFuture<'static, io::Result<Socket>>,
-    ) -> io::Result<(Connection<Socket, Bytes>, Call)> {
-        let socket = opening.await?;
-        let handshake = Builder::new()
-            .max_concurrent_streams(1)
-            .max_header_list_size(HEADERS_BYTES_MAX)
-            .max_send_buffer_size(SEND_BUFFER_BYTES)
-            .handshake(socket);
-        let mut connection = handshake.await.map_err(io::Error::other)?;
-        let accepted = connection.accept().await.ok_or(io::ErrorKind::UnexpectedEof)?;
-        let call = accepted.and_then(|(request, respond)| Call::open(request, respond, self.arriving.clone()));
-        Ok((connection, call.map_err(io::Error::other)?))
+    /// Makes room for a call on a connection that has `open` others. The first needs no permit.
+    fn admit(&self, open: usize) -> Result<Option<OwnedSemaphorePermit>, Status> {
+        let full = |reason: String| Status::new(Code::ResourceExhausted, format!("{reason}, which is the limit"));
+        match open {
+            0 => Ok(None),
+            CONNECTION_CALLS_MAX.. => Err(full(format!("this connection has {CONNECTION_CALLS_MAX} streams"))),
+            _ => match self.further_calls.clone().try_acquire_owned() {
+                Ok(permit) => Ok(Some(permit)),
+                Err(_) => Err(full(format!("connections have {FURTHER_CALLS_MAX} streams besides their first"))),
+            },
+        }
+    }
+
+    async fn answer(&self, mut call: Call, _permit: Option<OwnedSemaphorePermit>) {
+        let number = self.calls.fetch_add(1, Ordering::Relaxed);
+        let status = streams::serve(&self.shared, &mut call, number).await;
+        self.end(&mut call, &status);
     }
 
     fn end(&self, call: &mut Call, status: &Status) {
@@ -158,6 +185,16 @@ impl Inner {
             warn!(reason, "an xDS client was refused");
         }
     }
+}
+
+async fn open(opening: BoxFuture<'static, io::Result<Socket>>) -> io::Result<Connection<Socket, Bytes>> {
+    let socket = opening.await?;
+    let handshake = Builder::new()
+        .max_concurrent_streams(HTTP2_STREAMS_MAX)
+        .max_header_list_size(HEADERS_BYTES_MAX)
+        .max_send_buffer_size(SEND_BUFFER_BYTES)
+        .handshake(socket);
+    handshake.await.map_err(io::Error::other)
 }
 
 async fn keep_alive(mut pings: PingPong) -> io::Result<()> {
