@@ -6,10 +6,11 @@ import re
 import subprocess
 
 import pytest
-from cluster import ROOT, eventually
+from cluster import ROOT, Agent, eventually
 from identities import HTTP_RULES, intend, speak_http
 from lib.archive import restore_entries
 from playwright.sync_api import expect
+from tab import Tab
 
 MARKUP = '<img src=x onerror="alert(1)"> & ünï'
 TEXT = "Entry (JSON)"
@@ -85,17 +86,22 @@ def test_http_rules_deny_and_survive_edits(tab, shop):
     tab.sees('"PathPrefix": "/v2/"')
 
 
-def test_jwt_requirement_explains_a_denial_and_survives_edits(tab, shop):
-    speak_http(shop.agent, "wallet")
-    shop.api("config", {"Kind": "jwt-provider", "Name": "sso", "JSONWebKeySet": {"Local": {"Filename": "keys.json"}}})
-    jwt = {"Providers": [{"Name": "sso"}]}
-    kiosk = {"Name": "kiosk", "Action": "allow", "Precedence": 9, "Type": "consul"}
-    restore_entries(shop.agent.http_port, [{"Kind": "service-intentions", "Name": "wallet", "Sources": [kiosk], "JWT": jwt}], ROOT)
-    tab.open("connect/check?source=anybody&destination=wallet")
-    tab.click("Edit", tab.row("all sources are denied"))
-    tab.fill("Description", "in the lobby")
-    tab.confirm("Save")
-    assert shop.api("config/service-intentions/wallet")["JWT"] == jwt
+def test_jwt_requirement_explains_a_denial_and_survives_edits(browser, tmp_path):
+    """Only a restore brings such an entry, and that would end the history of the shared cluster."""
+    with (
+        Agent(tmp_path, "lone", "-server", "-bootstrap-expect=1", "-hcl=connect { enabled = true }") as agent,
+        Tab(browser, f"http://{agent.address}", "/ui/dc1/") as tab,
+    ):
+        eventually(lambda: agent.api("connect/ca/roots")["Roots"])
+        jwt = {"Providers": [{"Name": "sso"}]}
+        kiosk = {"Name": "kiosk", "Action": "allow", "Precedence": 9, "Type": "consul"}
+        restore_entries(agent.http_port, [{"Kind": "service-intentions", "Name": "wallet", "Sources": [kiosk], "JWT": jwt}])
+        tab.load("connect/check?source=anybody&destination=wallet")
+        tab.click("Edit", tab.row("all sources are denied"))
+        tab.fill("Description", "in the lobby")
+        tab.confirm("Save")
+        stored = agent.api("config/service-intentions/wallet")
+        assert (stored["JWT"], stored["Sources"][0]["Description"]) == (jwt, "in the lobby")
 
 
 def test_intentions_keep_their_ids_and_metadata(tab, shop):
