@@ -2,6 +2,7 @@
 
 mod acl;
 mod acl_commands;
+mod agent_tokens;
 mod certificates;
 mod cluster;
 mod commands;

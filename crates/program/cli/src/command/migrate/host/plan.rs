@@ -151,8 +151,7 @@ impl Plan {
 
     fn add_tokens(&mut self, settings: &Settings) {
         if settings.acl.enforced.is_some() && !settings.acl.keeps_tokens {
-            let text =
-                "any tokens from `acl set-agent-token`, as in every restart without acl.enable_token_persistence";
+            let text = "any tokens from `acl set-agent-token`, since Consul saves and reads them only with acl.enable_token_persistence";
             self.lose("agent-tokens", text.to_owned());
         }
     }
