@@ -29,6 +29,14 @@ impl Closed {
         self.0.tell(&arguments, b"")
     }
 
+    /// Why `acl LINE` fails.
+    fn refusal(&self, line: &str) -> String {
+        let arguments: Vec<_> = ["acl"].into_iter().chain(line.split(' ')).chain(["-token", SECRET]).collect();
+        let (code, _, errors) = self.0.outcome(&arguments);
+        assert_eq!(code, Some(1), "{line}");
+        errors
+    }
+
     fn json(&self, line: &str) -> Value {
         quorate_json::from_str(&self.acl(&format!("{line} -format=json"))).unwrap()
     }
@@ -49,9 +57,76 @@ fn appending_to_a_token_keeps_what_it_has() {
     assert_eq!(each(&token["Policies"], "Name"), ["a", "b"]);
     assert_eq!(each(&token["ServiceIdentities"], "ServiceName"), ["web"]);
     assert_eq!(each(&token["NodeIdentities"], "NodeName"), ["n"]);
-    // Without such a flag, an update means what it does in Consul 1.13.
-    let token = agent.json("token update -id=anonymous -policy-name=b");
-    assert_eq!((each(&token["Policies"], "Name"), &token["ServiceIdentities"]), (vec!["b"], &Value::Null));
+}
+
+#[test]
+fn an_update_changes_only_the_lists_that_it_names() {
+    let agent = Closed::start("named");
+    agent.acl("policy create -name=a");
+    agent.acl("policy create -name=b");
+    agent.acl("role create -name=r -policy-name=a");
+    agent.acl("token update -id=anonymous -policy-name=a -role-name=r -service-identity=web -node-identity=n:dc1");
+    let grants = |flags: &str| {
+        let token = agent.json(&format!("token update -id=anonymous {flags}"));
+        let lists = [
+            ("Policies", "Name"),
+            ("Roles", "Name"),
+            ("ServiceIdentities", "ServiceName"),
+            ("NodeIdentities", "NodeName"),
+        ];
+        lists.map(|(list, field)| each(&token[list], field)).concat().join(" ")
+    };
+    assert_eq!(grants("-description=x"), "a r web n");
+    assert_eq!(grants("-policy-name=b"), "b r web n");
+    assert_eq!(grants("-clear=roles"), "b web n");
+    assert!(agent.refusal("token update -id=anonymous").contains("No flag names a change"));
+    assert_eq!(grants("-no-merge -merge-node-identities -policy-name=a"), "a n");
+}
+
+#[test]
+fn emptying_a_field_takes_more_than_an_unset_variable() {
+    let agent = Closed::start("clear");
+    agent.acl("policy create -name=a -rules=acl=\"read\" -valid-datacenter=dc1");
+    for rules in ["", "@/dev/null"] {
+        assert!(agent.refusal(&format!("policy update -name=a -rules={rules}")).contains("-clear=rules"));
+    }
+    assert!(agent.refusal("policy create -name=b -rules=@/dev/null").contains("The rules are empty"));
+    let policy = agent.json("policy update -name=a -clear=datacenters");
+    assert_eq!((&policy["Rules"], &policy["Datacenters"]), (&json!("acl=\"read\""), &Value::Null));
+    assert_eq!(agent.json("policy update -name=a -clear=rules")["Rules"], "");
+
+    let role = agent.json("role create -name=r -description=d -policy-name=a -service-identity=web");
+    let role = agent.json(&format!("role update -id={} -clear=policies -description=", role["ID"].as_str().unwrap()));
+    assert_eq!((&role["Policies"], &role["Description"]), (&Value::Null, &json!("")));
+    assert_eq!(each(&role["ServiceIdentities"], "ServiceName"), ["web"]);
+
+    let scratch = Scratch::new("clear");
+    let key = rcgen::KeyPair::generate().unwrap().public_key_pem();
+    let config = json!({"JWTValidationPubKeys": [key], "ClaimMappings": {"team": "team"}});
+    let config = scratch.file("jwt.json", &config.to_string());
+    agent.acl(&format!("auth-method create -name=m -type=jwt -description=d -display-name=M -config=@{config}"));
+    let method = agent.json("auth-method update -name=m -description=");
+    assert_eq!((&method["Description"], &method["DisplayName"]), (&Value::Null, &json!("M")));
+    let rule = agent.json("binding-rule create -method=m -bind-name=x -selector=value.team==ops");
+    let update = format!("binding-rule update -id={}", rule["ID"].as_str().unwrap());
+    assert!(agent.refusal(&format!("{update} -selector=")).contains("-clear=selector"));
+    assert_eq!(agent.json(&format!("{update} -description=x"))["Selector"], "value.team==ops");
+    assert_eq!(agent.json(&format!("{update} -clear=selector"))["Selector"], "");
+}
+
+#[test]
+fn a_service_is_registered_with_the_token_in_its_file() {
+    let agent = Closed::start("own-token");
+    let scratch = Scratch::new("own-token");
+    let token = agent.json("token create -service-identity=web");
+    let file = scratch.file("web.hcl", &format!("service {{ name = \"web\" token = {} }}", token["SecretID"]));
+    assert_eq!(agent.0.tell(&["services", "register", &file], b""), "Registered service: web\n");
+}
+
+#[test]
+fn an_empty_token_file_does_not_yield_to_a_different_token() {
+    let agent = Closed::start("empty-file");
+    assert!(agent.refusal("token list -token-file=/dev/null").contains("/dev/null is empty"));
 }
 
 #[test]

@@ -58,10 +58,10 @@ fn a_tree_is_not_deleted_with_recurse_false() {
 }
 
 #[test]
-fn a_flag_after_an_argument_gets_a_warning() {
+fn a_flag_after_an_argument_is_refused() {
     let agent = Agent::start_in_memory(&[]);
-    let warning = "Warning: -token counts as an argument here, because flags must come before the arguments.\n";
-    assert_eq!(agent.outcome(&["kv", "put", "a", "-token=secret"]).2, warning);
+    assert!(agent.outcome(&["kv", "put", "a", "-token=secret"]).2.starts_with("-token comes too late"));
+    assert_eq!(agent.tell(&["kv", "get", "-keys"], b""), "");
     assert_eq!(agent.outcome(&["kv", "put", "--", "a", "-token=secret"]).2, "");
     assert_eq!(agent.outcome(&["lock", "a", "true", "-verbose"]).2, "");
 }
@@ -234,10 +234,12 @@ fn an_import_says_which_keys_were_refused() {
     assert_eq!(output.lines().count(), 152);
     assert!(output.ends_with("Imported: many/149\nImported: large/a\nImported: large/b\n"), "{output}");
     assert_eq!(agent.tell(&["kv", "get", "large/b"], b"").len(), 599_998);
-    let with_errors = r#"[{"key":"","value":""},{"key":"fine","value":""},{"key":"","value":"YQ=="}]"#;
-    let refused = agent.outcome(&["kv", "import", with_errors]);
-    let said = "Error! Failed writing data for key : Must provide key\n".repeat(2);
-    assert_eq!(refused, (Some(1), "Imported: fine\n".to_owned(), said));
+    let scratch = Scratch::new("import-refused");
+    let file = scratch.file("keys", &json(&[entry("huge/a", 900_000), entry("fine", 0), entry("huge/b", 900_000)]));
+    let (code, output, errors) = agent.outcome(&["kv", "import", &format!("@{file}")]);
+    assert_eq!((code, output.as_str()), (Some(1), "Imported: fine\n"));
+    let refused = Vec::from_iter(errors.lines().map(|line| line.split(':').next().unwrap()));
+    assert_eq!(refused, ["Error! Failed writing data for key huge/a", "Error! Failed writing data for key huge/b"]);
 }
 
 #[test]
@@ -338,11 +340,9 @@ fn errors_end_a_command_immediately() {
     let (code, _, said) = agent.outcome(&["services", "register", "-name=x", &service]);
     assert_eq!((code, said.as_str()), (Some(1), "Service registration requires arguments or -name, not both.\n"));
     assert_eq!(agent.tell(&["catalog", "services"], b""), "consul\n");
-    let text_file = scratch.file("s.txt", "service { name = \"from-file\" }");
-    let skipped = format!("{text_file}: skipped, because its name ends in neither .hcl nor .json\n");
-    assert_eq!(agent.outcome(&["services", "register", &text_file]), (Some(0), String::new(), skipped));
     let none = scratch.file("none.hcl", "");
-    assert_eq!(agent.outcome(&["services", "register", &none]), (Some(0), String::new(), String::new()));
+    let refused = format!("Error: {none} defines no service\n");
+    assert_eq!(agent.outcome(&["services", "register", &none]), (Some(1), String::new(), refused));
 }
 
 #[test]

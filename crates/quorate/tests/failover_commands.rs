@@ -120,6 +120,11 @@ fn errors_are_found_before_anything_is_sent() {
         ("disable-global-recoveries -a s", "disable-global-recoveries does not take -alias"),
         ("untag-all -t k=v -i a", "untag-all does not take -instance"),
         ("clusters -client-cert c.pem", "a client certificate needs its key"),
+        ("relocate -i a -d b -reason c", "relocate does not take -reason"),
+        ("register-candidate -i a -R prefer -u 1h", "register-candidate does not take -duration"),
+        ("clusters -alias s", "clusters does not take -alias"),
+        ("graceful-master-takeover-auto -a s -d=", "-destination is empty"),
+        ("relocate-replicas -i a -d b -pattern=", "-pattern is empty"),
         ("take-siblings -i a -pattern b", "take-siblings does not take -pattern"),
     ] {
         let (code, _, errors) = run(&stub.url, line, &[]);

@@ -153,7 +153,7 @@ fn a_read_of_the_past_fails_where_the_history_has_a_gap() {
         agent.tell(&["kv", "put", key, "1"], b"");
     }
     let written = last_index(&agent, "key");
-    agent.tell(&["kv", "delete", "-recurse", ""], b"");
+    agent.tell(&["kv", "delete", "-all"], b"");
     assert_eq!(agent.tell(&["kv", "get", "-as-of", &written, "app/a"], b""), "1\n");
     let (code, found, errors) = agent.outcome(&["kv", "get", "-recurse", "-as-of", &written]);
     assert!((code, &*found) == (Some(2), "app/a:1\n") && errors.contains(r#"under "vault/""#), "{found} {errors}");
@@ -191,11 +191,11 @@ fn blocking_keys_blocks_their_history() {
 fn an_empty_prefix_forgets_nothing() {
     let agent = Agent::start_in_memory(&[]);
     agent.tell(&["kv", "put", "a", "1"], b"");
-    for words in [["set", "-exclude="], ["purge", ""]] {
-        assert!(agent.outcome(&[&["operator", "history"], &words[..]].concat()).2.contains("for all keys, write /"));
+    for words in [["set", "-exclude="], ["set", "-exclude=/"], ["purge", ""], ["purge", "/"]] {
+        assert!(agent.outcome(&[&["operator", "history"], &words[..]].concat()).2.contains("The prefix is empty"));
     }
     assert!(agent.tell(&["kv", "history", "-limit=1000", "a"], b"").contains("created"));
-    agent.tell(&["operator", "history", "purge", "/"], b"");
+    agent.tell(&["operator", "history", "purge", "-all"], b"");
     assert_eq!(texts(&agent, &["-kind=key"]), ["history of all keys purged"]);
     assert_eq!(agent.tell(&["kv", "get", "-as-of", &last_index(&agent, "key"), "a"], b""), "1\n");
 }

@@ -115,7 +115,7 @@ fn flags_are_parsed_as_in_consul() {
     let agent = Agent::start_in_memory(&[]);
     let held = (Some(0), "true\n".to_owned(), String::new());
     let show = "echo $CONSUL_LOCK_HELD";
-    for line in [&["-try=0", "p"][..], &["-timeout=0s", "p"], &["-n=0x1", "p"], &["/p/sl/"], &[""], &["a//b"]] {
+    for line in [&["-try=0", "p"][..], &["-timeout=0s", "p"], &["-n=0x1", "p"], &["/p/sl/"], &["/"], &["a//b"]] {
         assert_eq!(agent.outcome(&[&["lock"], line, &[show]].concat()), held, "{line:?}");
     }
     assert_eq!(agent.tell(&["kv", "get", "-keys", ""], b""), "");

@@ -38,7 +38,7 @@ POLICIES = [
     case("acl policy update -name=db -description=changed"),
     case("acl policy update -id={policies:db:8} -description= -valid-datacenter=dc1"),
     case("acl policy update -id={policies:empty} -name=spare -no-merge -rules='acl = \"read\"'"),
-    case("acl policy update -id=global-management -rules="),
+    case("acl policy update -id=global-management -rules=@rules.hcl"),
     case("acl policy update"),
 ]
 
@@ -87,8 +87,12 @@ TOKENS = [
     case(f"acl token clone -id={TWO} -description=clone"),
     case(f"acl token clone -id={ONE} -format=json"),
     case("acl token clone"),
-    case(f"acl token update -id={TWO} -merge-policies -merge-roles -merge-service-identities -policy-name=web"),
-    case(f"acl token update -id={TWO} -description=changed -role-id={{roles:spare:8}}"),
+    # These name or merge every list. Consul's program drops the others, and ours keeps them.
+    case(f"acl token update -id={TWO} -merge-policies -merge-roles -merge-service-identities -merge-node-identities -policy-name=web"),
+    case(
+        f"acl token update -id={TWO} -description=changed -role-id={{roles:spare:8}} -merge-policies=false "
+        "-merge-service-identities=false -merge-node-identities=false"
+    ),
     case(f"acl token update -id={TWO} -upgrade-legacy"),
     case("acl token update -id=anonymous -policy-name=db"),
     case("acl token update"),
@@ -147,7 +151,7 @@ METHODS = [
     *formats("acl binding-rule list"),
     case("acl binding-rule list -method=pods"),
     case(f"acl binding-rule read -id={NONE}"),
-    case("acl binding-rule update -id={binding-rules:second:8} -bind-type=role -selector="),
+    case("acl binding-rule update -id={binding-rules:second:8} -bind-type=role -selector='value.team==b'"),
     case("acl binding-rule update -id={binding-rules:third} -no-merge -description=third -bind-name=y"),
 ]
 

@@ -9,7 +9,8 @@ import dataclasses
 # What to compare on standard error: all of it; the first line, if Consul prints all flags after it; or only whether there is
 # something, if Quorate has its own message.
 ALL, FIRST_LINE, SAID = "all", "first line", "said"
-LATE_FLAG = "Warning: {} counts as an argument here, because flags must come before the arguments.\n"
+LATE_FLAG = "{} comes too late: flags go before the arguments. If it is an argument, put -- before the first one\n"
+EXTRA_ARGUMENT = (1, "", "Too many arguments (expected 0, got 1)\n")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -52,7 +53,8 @@ WRITES = [
     case("kv put /{p}slash v"),
     case("kv put -- {p}terminated -v"),
     # Consul stores the flag without a word.
-    case("kv put {p}a -cas", ours=(0, "Success! Data written to: {p}a\n", LATE_FLAG.format("-cas"))),
+    case("kv put {p}a -cas", ours=(1, "", LATE_FLAG.format("-cas"))),
+    case("kv put -- {p}a -cas"),
     case("kv put {p}a 1 2"),
     case("kv put"),
 ]
@@ -63,7 +65,9 @@ CONDITIONS = [
     case("kv put -cas {p}cas 2"),
     case("kv put -cas -modify-index=1 {p}cas 2"),
     case("kv put -cas -modify-index={index:cas} {p}cas 2"),
-    case("kv put -cas=false -modify-index=1 {p}cas 3"),
+    # Consul overwrites the key.
+    case("kv put -cas=false -modify-index=1 {p}cas 3", ours=(1, "", "-modify-index works only with -cas\n")),
+    case("kv put -cas=false {p}cas 3"),
     case("kv put -acquire -session={session} {p}lock held"),
     case("kv get -detailed {p}lock"),
     case("kv put -acquire -session={session} {p}lock again"),
@@ -116,7 +120,7 @@ READS = [
     case("kv get"),
     case("kv get ''"),
     # Consul doesn't say which argument is too many.
-    case("kv get {p}a -recurse", ours=(1, "", LATE_FLAG.format("-recurse") + "Too many arguments (expected 1, got 2)\n")),
+    case("kv get {p}a -recurse", ours=(1, "", LATE_FLAG.format("-recurse"))),
 ]
 
 MISTAKES = [
@@ -201,12 +205,13 @@ OTHERS = [
     case("version", first_line=True),
     case("--version", first_line=True),
     case("-v", first_line=True),
-    case("version x", first_line=True),
+    # Consul ignores the argument, here and below.
+    case("version x", ours=EXTRA_ARGUMENT),
     case("version -format=x"),
     case("operator raft list-peers", own_server=True, table=True),
     case("operator raft list-peers -stale", own_server=True, table=True),
     case("operator raft list-peers -datacenter=elsewhere", errors=SAID),
-    case("operator raft list-peers x", own_server=True, table=True),
+    case("operator raft list-peers x", ours=EXTRA_ARGUMENT),
     case("operator raft list-peers -http-addr=127.0.0.1:1", errors=SAID),
     case("snapshot save {dir}/saved", own_server=True),
     case("snapshot save -stale {dir}/saved", own_server=True),
@@ -245,13 +250,15 @@ CATALOG = [
     case("catalog", errors=SAID),
     case("catalog nope", errors=SAID),
     case("members", own_server=True, table=True),
-    case("members -status=alive x", own_server=True, table=True),
+    case("members -status=alive", own_server=True, table=True),
+    # Consul ignores the argument.
+    case("members x", ours=EXTRA_ARGUMENT),
     case("members -status=left"),
     case("members -status='('", errors=SAID),
     case("members -detailed -status=left"),
     case("members -segment=nope", errors=SAID),
     case("members -wan -status=left"),
-    case("info x", own_server=True, first_line=True),
+    case("info", own_server=True, first_line=True),
     case("info -http-addr=127.0.0.1:1", errors=SAID),
     case("event -name={id} payload"),
     case("event -name={id}"),
@@ -347,7 +354,7 @@ AGENT = [
     case("force-leave", errors=FIRST_LINE),
     case("force-leave nope", errors=SAID),
     # Consul prints the whole usage.
-    case("leave x", ours=(1, "", "Too many arguments (expected 0, got 1)\n")),
+    case("leave x", ours=EXTRA_ARGUMENT),
     # Consul warns of every bootstrap.
     case("validate {dir}/valid.hcl", ours=(0, "Configuration is valid!\n", "")),
     case("validate {dir}/valid.json", ours=(0, "Configuration is valid!\n", "")),
@@ -387,7 +394,7 @@ OPERATOR = [
     # Consul prints its usage instead of the cause.
     case(
         "rtt a b -http-addr=127.0.0.1:1",
-        ours=(1, "", LATE_FLAG.format("-http-addr") + "One or two node names must be specified\n"),
+        ours=(1, "", LATE_FLAG.format("-http-addr")),
     ),
     case("rtt -http-addr=127.0.0.1:1 a b", errors=SAID),
 ]

@@ -2,6 +2,7 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -10,7 +11,7 @@ use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue, LOCATION};
-use hyper::{Method, Request, Response, StatusCode};
+use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use hyper_util::client::legacy;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
@@ -106,6 +107,7 @@ pub struct Client {
     address: Address,
     settings: Arc<ClientSettings>,
     connections: legacy::Client<Connector, Body>,
+    has_filtered_answers: Arc<AtomicBool>,
 }
 
 impl Client {
@@ -139,7 +141,7 @@ impl Client {
             .pool_timer(hyper_util::rt::TokioTimer::new())
             .retry_canceled_requests(false)
             .build(connector);
-        Self { address, settings: Arc::new(settings), connections }
+        Self { address, settings: Arc::new(settings), connections, has_filtered_answers: Arc::default() }
     }
 
     /// A copy of this client that sends a different token, or none if it is empty.
@@ -159,6 +161,17 @@ impl Client {
     /// The server's address.
     pub fn address(&self) -> &Address {
         &self.address
+    }
+
+    /// Whether it sends a token.
+    pub fn has_token(&self) -> bool {
+        !self.settings.token.is_empty()
+    }
+
+    /// Whether ACLs have hidden a part of any answer to this client or to a copy of it. Servers don't report that for a
+    /// request without a token.
+    pub fn has_filtered_answers(&self) -> bool {
+        self.has_filtered_answers.load(Ordering::Relaxed)
     }
 
     /// Sends a request and returns its URL and the head of the answer, whatever its status. `wait` is how long the
@@ -186,6 +199,9 @@ impl Client {
                 Some((content_type, content)) => content.again().map(|content| Some((*content_type, content))),
             };
             let response = self.send_once(&method, &url, body, wait).await?;
+            if is_filtered(response.headers()) {
+                self.has_filtered_answers.store(true, Ordering::Relaxed);
+            }
             let location = response.headers().get(LOCATION).and_then(|location| location.to_str().ok());
             let Some(next) = location.and_then(|location| self.address.redirected(location)) else {
                 return Ok((url, response));
@@ -312,6 +328,11 @@ impl Client {
         }
     }
 
+    /// Reads what the agent knows by itself, whichever datacenter this client asks otherwise.
+    pub(super) async fn read_from_agent<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
+        Ok(self.in_datacenter("").read_present(Target::new(path), &Query::default()).await?.value)
+    }
+
     /// Sends a body and returns that of the answer, unless it is an error.
     pub(super) async fn write(
         &self,
@@ -334,6 +355,11 @@ impl Client {
         let answer = self.write(Method::PUT, target, body).await?;
         decode(&url, &answer)
     }
+}
+
+/// Whether the server says that ACLs have hidden a part of its answer.
+pub(super) fn is_filtered(headers: &HeaderMap) -> bool {
+    headers.get("x-consul-results-filtered-by-acls").is_some_and(|value| value == "true")
 }
 
 /// How long the server may take to answer a read.

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use hyper::body::Incoming;
 use hyper::{Method, Response};
 
-use super::connection::{Content, next_chunk, refused, wait_of};
+use super::connection::{Content, is_filtered, next_chunk, refused, wait_of};
 use super::query::Target;
 use super::{Client, Error, Query};
 
@@ -69,7 +69,7 @@ impl Client {
     /// Reads any route, and also returns whether the agent says that ACLs have hidden a part of the answer.
     pub async fn raw_get_with_filtered(&self, path: &str, query: &Query) -> Result<(RawAnswer, bool), Error> {
         let (_, response) = self.exchange(Method::GET, target(path, &[], query), None, wait_of(query)).await?;
-        let is_filtered = response.headers().get("x-consul-results-filtered-by-acls").is_some_and(|it| it == "true");
+        let is_filtered = is_filtered(response.headers());
         Ok((raw(response), is_filtered))
     }
 

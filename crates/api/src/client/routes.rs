@@ -138,8 +138,7 @@ impl Client {
 
     /// All known datacenters.
     pub async fn catalog_datacenters(&self) -> Result<Vec<String>, Error> {
-        let answer = self.read_present(Target::new("/v1/catalog/datacenters"), &Query::default()).await?;
-        Ok(answer.value)
+        self.read_from_agent("/v1/catalog/datacenters").await
     }
 
     /// All nodes.
@@ -241,7 +240,7 @@ impl Client {
 
     /// The coordinates of the servers of all datacenters.
     pub async fn coordinate_datacenters(&self) -> Result<Vec<DatacenterCoordinates<'static>>, Error> {
-        Ok(self.read_present(Target::new("/v1/coordinate/datacenters"), &Query::default()).await?.value)
+        self.read_from_agent("/v1/coordinate/datacenters").await
     }
 
     /// Replaces the coordinate of a node. Agents do that for their own.
@@ -274,12 +273,12 @@ impl Client {
 
     /// The agent's description of itself.
     pub async fn agent_self(&self) -> Result<AgentSelf<'static>, Error> {
-        Ok(self.read_present(Target::new("/v1/agent/self"), &Query::default()).await?.value)
+        self.read_from_agent("/v1/agent/self").await
     }
 
     /// The members that the agent knows.
     pub async fn agent_members(&self) -> Result<Vec<Member<'static>>, Error> {
-        Ok(self.read_present(Target::new("/v1/agent/members"), &Query::default()).await?.value)
+        self.read_from_agent("/v1/agent/members").await
     }
 
     /// The leader's address; empty if there is none.

@@ -43,7 +43,7 @@ exits! {
     FAILOVER_CRITICAL = 2 for "failover" => "`check` has a critical finding.";
     NOT_IN_EFFECT = 2 for "grid apply" => "The descriptor is written, but not in effect.";
     GRID_STUCK = 2 for "grid status" => "The grid is stuck, or not as its descriptor says.";
-    IMPORT_INCOMPLETE = 2 for "import" => "An entry was refused, or a different one was kept.";
+    IMPORT_INCOMPLETE = 2 for "import" => "An entry was refused, a different one was kept, or ACLs may have hidden some.";
     CONNECTION_DENIED = 1 for "intention check" => "The connection is denied.";
     INTENTION_UNCHECKED = 2 for "intention check" => "The command failed. Standard error says why.";
     NO_INTENTIONS = 2 for "intention list" => "There are no intentions.";

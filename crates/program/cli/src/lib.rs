@@ -42,7 +42,7 @@ fn run(agent: &dyn Agent) -> Result<(), Failure> {
     command::end_with_demo()?;
     let mut arguments = std::env::args_os();
     let program = flags::program(arguments.next().as_deref());
-    match flags::parse_and_warn(arguments, command::note).map_err(|misuse| misuse.under(program)) {
+    match flags::parse(arguments).map_err(|misuse| misuse.under(program)) {
         Ok(Command::Agent(flags)) => agent.run(flags.0).map_err(|problem| Failure::new(problem).multiline()),
         Ok(command) => {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

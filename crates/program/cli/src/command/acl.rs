@@ -101,7 +101,7 @@ async fn set_agent_token(flags: AgentTokenFlags) -> Result<(), Failure> {
     }
     // A file usually ends with a line break, which is no part of the secret.
     let body = AgentToken { token: secret.trim().to_owned() };
-    let set = Routes::at(&flags.http).await?.put::<IgnoredAny>(&format!("agent/token/{route}"), &body).await;
+    let set = Routes::local(&flags.http).await?.put::<IgnoredAny>(&format!("agent/token/{route}"), &body).await;
     set.map_err(Failure::of(&format!("Failed to set ACL token {kind:?}")))?;
     print(format!("ACL token {kind:?} set successfully"))
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::connect::{get, put};
+use super::hidden;
 use super::output::{Failure, no_arguments, note, note_block, print, print_block, write};
 use crate::flags::{BareFlags, ForceLeaveFlags, JoinFlags, MaintFlags, MonitorFlags};
 use quorate_base::printable;
@@ -13,7 +14,8 @@ use quorate_scripts::child::Shutdown;
 /// Makes the agent reload its configuration. Quorate's agents answer with the changes that need a restart, Consul's
 /// with nothing.
 pub(super) async fn reload(flags: BareFlags) -> Result<(), Failure> {
-    let answer = put(&flags.http.client().await?, "/v1/agent/reload", &[], Vec::new(), "Error reloading").await;
+    no_arguments(&flags.arguments)?;
+    let answer = put(&flags.http.local_client().await?, "/v1/agent/reload", &[], Vec::new(), "Error reloading").await;
     let answer = answer.map_err(Failure::multiline)?;
     print("Configuration reload triggered")?;
     if !answer.is_empty() {
@@ -25,7 +27,7 @@ pub(super) async fn reload(flags: BareFlags) -> Result<(), Failure> {
 /// Makes the agent leave the cluster and shut down.
 pub(super) async fn leave(flags: BareFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
-    put(&flags.http.client().await?, "/v1/agent/leave", &[], Vec::new(), "Error leaving").await?;
+    put(&flags.http.local_client().await?, "/v1/agent/leave", &[], Vec::new(), "Error leaving").await?;
     print("Graceful leave complete")
 }
 
@@ -34,7 +36,7 @@ pub(super) async fn join(flags: JoinFlags) -> Result<(), Failure> {
     if flags.arguments.is_empty() {
         return Err(Failure::new("At least one address to join must be specified."));
     }
-    let client = flags.http.client().await?;
+    let client = flags.http.local_client().await?;
     let parameters = if flags.wan.unwrap_or(false) { &[("wan", "1")][..] } else { &[] };
     let mut joined = 0;
     for address in &flags.arguments {
@@ -55,7 +57,7 @@ pub(super) async fn force_leave(flags: ForceLeaveFlags) -> Result<(), Failure> {
     let [name] = flags.arguments.as_slice() else {
         return Err(Failure::new("A single node name must be specified to force leave."));
     };
-    let client = flags.http.client().await?;
+    let client = flags.http.local_client().await?;
     let mut parameters = Vec::new();
     parameters.extend(flags.prune.unwrap_or(false).then_some(("prune", "1")));
     parameters.extend(flags.wan.unwrap_or(false).then_some(("wan", "1")));
@@ -83,14 +85,16 @@ pub(super) async fn maint(flags: MaintFlags) -> Result<(), Failure> {
     if enable && disable {
         return Err(Failure::new("Only one of -enable or -disable may be provided"));
     }
+    if !enable && !flags.reason.is_empty() {
+        return Err(Failure::new("Reason may only be provided with -enable"));
+    }
     if !enable && !disable {
-        return match (flags.reason.is_empty(), flags.service.is_empty()) {
-            (false, _) => Err(Failure::new("Reason may only be provided with -enable")),
-            (_, false) => Err(Failure::new("Service requires either -enable or -disable")),
-            _ => print_maintenance(&flags).await,
+        return match flags.service.is_empty() {
+            false => Err(Failure::new("Service requires either -enable or -disable")),
+            true => print_maintenance(&flags).await,
         };
     }
-    let client = flags.http.client().await?;
+    let client = flags.http.local_client().await?;
     let (path, subject) = match flags.service.as_str() {
         "" => ("/v1/agent/maintenance".to_owned(), None),
         service => (format!("/v1/agent/service/maintenance/{service}"), Some(service)),
@@ -110,9 +114,10 @@ pub(super) async fn maint(flags: MaintFlags) -> Result<(), Failure> {
 }
 
 async fn print_maintenance(flags: &MaintFlags) -> Result<(), Failure> {
-    let client = flags.http.client().await?;
+    let client = flags.http.local_client().await?;
     let checks: BTreeMap<String, Check> =
         get(&client, "/v1/agent/checks", &[], &flags.http.query(), "Error getting checks").await?;
+    hidden::warn(&client, "service", "").await;
     for check in checks.values() {
         let reason = printable::line(&check.notes);
         if check.check_id == "_node_maintenance" {
@@ -138,7 +143,7 @@ pub(super) async fn monitor(flags: MonitorFlags) -> Result<(), Failure> {
 }
 
 async fn print_log(flags: &MonitorFlags) -> Result<(), Failure> {
-    let client = flags.http.client().await?;
+    let client = flags.http.local_client().await?;
     let mut parameters = vec![("loglevel", flags.log_level.as_str())];
     parameters.extend(flags.log_json.unwrap_or(false).then_some(("logjson", "true")));
     let failed = "Error starting monitor";

@@ -7,6 +7,7 @@ use quorate_api::{Node, NodeServices};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
+use super::hidden;
 use super::output::{Failure, columns, no_arguments, note, print, print_block, table};
 use crate::flags::{BareFlags, CatalogNodesFlags, CatalogServicesFlags};
 
@@ -39,6 +40,7 @@ pub(super) async fn nodes(flags: CatalogNodesFlags) -> Result<(), Failure> {
         let path = format!("/v1/catalog/service/{}", flags.service);
         instances_nodes(read(&client, &path, &query, failed).await?).map_err(Failure::of(failed))?
     };
+    hidden::warn(&client, "node", "").await;
     if nodes.is_empty() {
         note("No nodes match the given query - try expanding your search.");
         return Ok(());
@@ -95,6 +97,7 @@ pub(super) async fn services(flags: CatalogServicesFlags) -> Result<(), Failure>
         }
         services
     };
+    hidden::warn(&client, "service", "").await;
     if services.is_empty() {
         note("No services match the given query - try expanding your search.");
         return Ok(());

@@ -5,8 +5,8 @@ use quorate_mesh::{Entry, Kind};
 use serde_json::Value;
 
 use super::connect::{get, put};
-use super::history;
-use super::output::{Failure, load_text, note, print, print_raw, require};
+use super::output::{Failure, load_text, no_arguments, note, print, print_raw, require};
+use super::{hidden, history};
 use crate::flags::{ConfigCommand, ConfigDeleteFlags, ConfigListFlags, ConfigReadFlags, ConfigWriteFlags};
 
 const NO_KIND: &str = "Must specify the -kind parameter";
@@ -35,10 +35,10 @@ fn load_entry(path: &str) -> Result<Entry, Failure> {
 
 /// The index of a check-and-set.
 fn cas(flags: &ConfigWriteFlags) -> Result<Option<String>, Failure> {
-    match (flags.cas.unwrap_or_default(), flags.modify_index.unwrap_or_default()) {
-        (true, index) => Ok(Some(index.to_string())),
-        (false, 0) => Ok(None),
-        (false, _) => Err(Failure::new("Cannot specify -modify-index without -cas")),
+    match (flags.cas.unwrap_or_default(), flags.modify_index) {
+        (true, index) => Ok(Some(index.unwrap_or_default().to_string())),
+        (false, None) => Ok(None),
+        (false, Some(_)) => Err(Failure::new("Cannot specify -modify-index without -cas")),
     }
 }
 
@@ -60,30 +60,32 @@ async fn write(flags: &ConfigWriteFlags) -> Result<(), Failure> {
     print(format!("Config entry written: {id}"))
 }
 
-async fn read(ConfigReadFlags { as_of, kind, name, rest }: &ConfigReadFlags) -> Result<(), Failure> {
+async fn read(ConfigReadFlags { as_of, kind, name, agent }: &ConfigReadFlags) -> Result<(), Failure> {
     require(kind, NO_KIND)?;
     require(name, NO_NAME)?;
     let failed = format!("Error reading config entry {kind}/{name}");
     Kind::parse(kind).map_err(Failure::of(&failed))?;
     if let Some(moment) = as_of {
-        return history::print_past_entry(&rest.agent, kind, name, moment).await;
+        return history::print_past_entry(agent, kind, name, moment).await;
     }
-    let client = rest.agent.client().await?;
-    let answer = client.raw_get(&format!("/v1/config/{kind}/{name}"), &[("pretty", "")], &rest.agent.query()).await;
+    let client = agent.client().await?;
+    let answer = client.raw_get(&format!("/v1/config/{kind}/{name}"), &[("pretty", "")], &agent.query()).await;
     print_raw(answer.and_then(RawAnswer::success).map_err(Failure::of(&failed))?.trim_ascii_end())
 }
 
-async fn list(ConfigListFlags { kind, filter, rest }: &ConfigListFlags) -> Result<(), Failure> {
+async fn list(ConfigListFlags { kind, filter, agent }: &ConfigListFlags) -> Result<(), Failure> {
     require(kind, NO_KIND)?;
-    let query = Query { filter: filter.clone(), ..rest.agent.query() };
+    let query = Query { filter: filter.clone(), ..agent.query() };
     let failed = format!("Error listing config entries for kind {kind:?}");
-    let client = rest.agent.client().await?;
+    let client = agent.client().await?;
     let entries: Vec<Value> = get(&client, &format!("/v1/config/{kind}"), &[], &query, &failed).await?;
+    hidden::warn(&client, "service", "").await;
     // The entry `mesh` has no name but its kind.
     entries.iter().try_for_each(|entry| print(entry["Name"].as_str().unwrap_or(kind)))
 }
 
 async fn delete(flags: &ConfigDeleteFlags) -> Result<(), Failure> {
+    no_arguments(&flags.write.rest.arguments)?;
     let id = match (&*flags.kind, &*flags.name, &*flags.filename) {
         ("", "", "") => return Err(Failure::new("Must specify the -kind or -filename parameter")),
         ("", "", path) => load_entry(path).map(|entry| format!("{}/{}", entry.kind().word(), entry.name()))?,

@@ -3,22 +3,73 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_api::client::{Address, AddressError, Client, ClientSettings, Consistency, Query, TlsSettings};
+use quorate_api::client::{Address, AddressError, Client, ClientSettings, Consistency, Error, Query, TlsSettings};
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
-use super::output::{Failure, note};
+use super::output::Failure;
 use crate::flags::{AgentFlags, HttpFlags, TenantFlags, TlsFlags, go_bool};
 use quorate_config::input;
 
 /// How long an agent may take to answer before the next one is tried.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
+const FAILED: &str = "Error connecting to Consul agent";
+
 /// A client of the agent that flags and environment name. Flags take precedence. If they name several agents, it is the
 /// first one that answers.
-async fn client(flags: &HttpFlags, tenant: Option<&TenantFlags>) -> Result<Client, Failure> {
+///
+/// This is for commands whose TLS flags also serve other connections. The rest use `client`.
+pub(super) async fn connect(flags: &HttpFlags, tenant: Option<&TenantFlags>) -> Result<Client, Failure> {
     let connected = async { first_that_answers(clients(flags, tenant, |_| {})?).await };
-    connected.await.map_err(Failure::of("Error connecting to Consul agent"))
+    connected.await.map_err(Failure::of(FAILED))
+}
+
+/// Connects, unless a flag is about TLS and the token would go out in the clear.
+async fn client(flags: &HttpFlags, tenant: Option<&TenantFlags>) -> Result<Client, Failure> {
+    let client = connect(flags, tenant).await?;
+    match flags.tls.first_given().filter(|_| !client.address().is_tls()) {
+        Some(flag) => Err(Failure::of(FAILED)(format_args!("-{flag} works only with an address that has https://"))),
+        None => Ok(client),
+    }
+}
+
+/// Makes sure that `-datacenter` is the agent's own, for a command that acts on the agent itself. Consul's agents would
+/// ignore a different one.
+pub(super) async fn local(client: Client, flags: &HttpFlags) -> Result<Client, Failure> {
+    let named = input::trim(flags.datacenter.as_deref().unwrap_or_default());
+    if named.is_empty() {
+        return Ok(client);
+    }
+    let own = own_datacenter(&client).await.map_err(Failure::of(FAILED))?;
+    if !own.eq_ignore_ascii_case(named) {
+        return Err(Failure::new(format!(
+            "This command acts on the agent itself, which is in {own}. Use -http-addr to name an agent in {named}"
+        )));
+    }
+    Ok(client.in_datacenter(""))
+}
+
+/// The agent's datacenter. This needs neither a permission nor a leader.
+pub(super) async fn own_datacenter(client: &Client) -> Result<String, Error> {
+    let none = || Error::Answer { url: "/v1/catalog/datacenters".to_owned(), problem: "it is empty".to_owned() };
+    // The nearest comes first.
+    client.catalog_datacenters().await?.into_iter().next().ok_or_else(none)
+}
+
+impl TlsFlags {
+    fn first_given(&self) -> Option<&'static str> {
+        let Self { ca_file, ca_path, client_cert, client_key, tls_server_name } = self;
+        let flags = [
+            ("ca-file", ca_file),
+            ("ca-path", ca_path),
+            ("client-cert", client_cert),
+            ("client-key", client_key),
+            ("tls-server-name", tls_server_name),
+        ];
+        let is_given = |value: &Option<String>| value.as_deref().is_some_and(|text| !input::trim(text).is_empty());
+        flags.into_iter().find(|(_, value)| is_given(value)).map(|(name, _)| name)
+    }
 }
 
 /// A client for each of those agents, with settings that `adjust` may change.
@@ -57,6 +108,11 @@ impl HttpFlags {
         client(self, None).await
     }
 
+    /// Connects, for a command that acts on the agent itself.
+    pub(super) async fn local_client(&self) -> Result<Client, Failure> {
+        local(self.client().await?, self).await
+    }
+
     /// The token and the TLS settings that the flags and the environment name.
     pub(super) fn credentials(&self) -> Result<(String, TlsSettings), String> {
         resolve(self, None, input::variable).map(|(_, settings, tls)| (settings.token, tls))
@@ -73,6 +129,11 @@ impl AgentFlags {
     /// Connects to the agent that the flags and the environment name.
     pub(super) async fn client(&self) -> Result<Client, Failure> {
         client(&self.http, Some(&self.tenant)).await
+    }
+
+    /// Connects, for a command that acts on the agent itself.
+    pub(super) async fn local_client(&self) -> Result<Client, Failure> {
+        local(self.client().await?, &self.http).await
     }
 
     /// The options for a read.
@@ -122,7 +183,7 @@ fn resolve(
         addresses.push(Address::default());
     }
     // Once TLS was asked for, nothing may go out in the clear, whatever the address says.
-    if switch("CONSUL_HTTP_SSL", &environment) == Some(true) {
+    if switch("CONSUL_HTTP_SSL", &environment).map_err(|error| error.to_string())? == Some(true) {
         addresses = addresses.into_iter().map(Address::with_tls).collect();
     }
     let tls = tls(&flags.tls, &environment)?;
@@ -134,6 +195,9 @@ fn resolve(
         let content = content.map_err(|error| format!("Error loading token file: open {path}: {error}"))?;
         if !content.trim().is_empty() {
             token = content.trim().to_owned();
+        } else if flags.token_file.is_some() {
+            // A different token may allow more. The variable's file, though, is often filled only by a later step.
+            return Err(format!("Error loading token file: {path} is empty"));
         }
     }
     if token.contains(char::is_control) {
@@ -161,20 +225,22 @@ fn given(flag: Option<&String>, name: &str, environment: &impl Fn(&str) -> Optio
     flag.and_then(filled).or_else(|| filled(&environment(name)?))
 }
 
-/// The value of a boolean variable. One that can't be parsed is ignored with a warning, as in Consul.
-fn switch(name: &str, environment: &impl Fn(&str) -> Option<String>) -> Option<bool> {
-    let value = given(None, name, environment)?;
-    let read = go_bool(&value).ok();
-    if read.is_none() {
-        note(format_args!("[WARN] could not parse {name}: {value:?} is neither true nor false"));
-    }
-    read
+#[derive(Debug, thiserror::Error)]
+#[error("{name} must be true or false, not {value:?}")]
+struct NotBoolean {
+    name: &'static str,
+    value: String,
+}
+
+/// The value of a boolean variable.
+fn switch(name: &'static str, environment: &impl Fn(&str) -> Option<String>) -> Result<Option<bool>, NotBoolean> {
+    given(None, name, environment).map(|value| go_bool(&value).map_err(|_| NotBoolean { name, value })).transpose()
 }
 
 /// The settings for TLS, which apply if the address asks for it.
 fn tls(flags: &TlsFlags, environment: &impl Fn(&str) -> Option<String>) -> Result<TlsSettings, String> {
     let given = |flag: &Option<String>, name: &str| given(flag.as_ref(), name, environment);
-    let is_verified = switch("CONSUL_HTTP_SSL_VERIFY", environment).unwrap_or(true);
+    let is_verified = switch("CONSUL_HTTP_SSL_VERIFY", environment).map_err(|error| error.to_string())?.unwrap_or(true);
     Ok(TlsSettings {
         authority_file: given(&flags.ca_file, "CONSUL_CACERT").map(Into::into),
         authority_directory: given(&flags.ca_path, "CONSUL_CAPATH").map(Into::into),
@@ -283,9 +349,11 @@ mod tests {
         // An address without TLS does not override that.
         assert!(resolved(&["-http-addr=http://a:1"], &[("CONSUL_HTTP_SSL", "1")]).unwrap().0.is_tls());
         assert!(resolved(&[], &[("CONSUL_HTTP_SSL_VERIFY", "false")]).unwrap().2.is_unverified);
-        // Other values than true and false are ignored, as in Consul.
-        let odd = [("CONSUL_HTTP_SSL", "zzz"), ("CONSUL_HTTP_SSL_VERIFY", "zzz")];
-        let (address, _, tls) = resolved(&[], &odd).unwrap();
-        assert!(!address.is_tls() && !tls.is_unverified);
+        for name in ["CONSUL_HTTP_SSL", "CONSUL_HTTP_SSL_VERIFY"] {
+            assert_eq!(
+                resolved(&[], &[(name, "yes")]).unwrap_err(),
+                format!("{name} must be true or false, not \"yes\"")
+            );
+        }
     }
 }

@@ -3,7 +3,7 @@
 use quorate_api::federation::{Datacenter, Federation, Replication};
 
 use super::connect::{self, get};
-use super::output::{Failure, at_most_one, columns, no_arguments, print, print_block, table, text};
+use super::output::{Failure, at_most_one, columns, no_arguments, print, print_block, require, table, text};
 use crate::flags::{AcceptFlags, BareFlags, DatacentersCommand, PromoteFlags, ReplicateFlags};
 
 const ROUTE: &str = "/v1/operator/datacenters";
@@ -62,6 +62,7 @@ async fn accept(AcceptFlags { acls, config_entries, prefix, rest }: AcceptFlags)
 async fn replicate(ReplicateFlags { owner, stop, rest }: ReplicateFlags) -> Result<(), Failure> {
     // As with `kv`, keys don't begin with a slash.
     let prefix = argument(&rest, "PREFIX")?.trim_start_matches('/').to_owned();
+    require(&prefix, "The prefix is empty")?;
     match (owner, stop.unwrap_or(false)) {
         (Some(owner), false) => {
             put(&rest, &format!("replicate/{prefix}"), &[("owner", &owner)]).await?;

@@ -39,7 +39,7 @@ pub(super) async fn debug(flags: DebugFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
     check_times(&flags).map_err(Failure::of(INVALID))?;
     let targets = target::chosen(&flags.capture).map_err(Failure::of(INVALID))?;
-    let client = flags.http.client().await?;
+    let client = flags.http.local_client().await?;
     let version = agent_version(&client).await.map_err(Failure::of(INVALID))?;
     let mut shutdown = Shutdown::listen().map_err(Failure::of("Error listening to signals"))?;
     let directory = flags.output.clone().unwrap_or_else(|| default_name().into());

@@ -20,7 +20,7 @@ use rustix::fs::{MemfdFlags, memfd_create};
 use serde_json::Value;
 
 use self::gateway::Gateway;
-use super::connect::get;
+use super::connect::{connect, get, local};
 use super::output::{Failure, print, print_raw};
 use crate::flags::EnvoyFlags;
 
@@ -36,7 +36,7 @@ pub(super) async fn run(flags: &EnvoyFlags) -> Result<(), Failure> {
         return Err(Failure::new("-node-name is not supported: a proxy must be registered with its own agent"));
     }
     let mut gateway = Gateway::of(&flags.gateway).map_err(Failure::new)?;
-    let client = flags.agent.client().await?;
+    let client = local(connect(&flags.agent.http, Some(&flags.agent.tenant)).await?, &flags.agent.http).await?;
     let id = proxy_id(flags, gateway.as_mut(), &client).await?;
     if let Some(gateway) = gateway.as_ref().filter(|_| flags.gateway.register == Some(true)) {
         gateway.register(&client, &id).await?;
@@ -70,12 +70,17 @@ pub(super) fn given(flag: &Option<String>) -> Option<&str> {
     flag.as_deref().filter(|text| !text.is_empty())
 }
 
-fn or_variable(flag: &Option<String>, name: &str) -> Option<String> {
+pub(super) fn or_variable(flag: &Option<String>, name: &str) -> Option<String> {
     given(flag).map(str::to_owned).or_else(|| input::variable(name))
 }
 
+/// The value of `-proxy-id`, or else of its variable, which yields to `-sidecar-for`.
+pub(super) fn given_proxy_id(proxy_id: &Option<String>, sidecar_for: &Option<String>) -> Option<String> {
+    or_variable(proxy_id, "CONNECT_PROXY_ID").filter(|_| given(sidecar_for).is_none())
+}
+
 async fn proxy_id(flags: &EnvoyFlags, gateway: Option<&mut Gateway>, client: &Client) -> Result<String, Failure> {
-    if let Some(id) = or_variable(&flags.proxy_id, "CONNECT_PROXY_ID") {
+    if let Some(id) = given_proxy_id(&flags.proxy_id, &flags.sidecar_for) {
         return Ok(id);
     }
     if let Some(service) = or_variable(&flags.sidecar_for, "CONNECT_SIDECAR_FOR") {
@@ -163,9 +168,9 @@ mod tests {
     }
 
     #[test]
-    fn a_sidecar_ignores_the_flags_of_gateways() {
+    fn a_sidecar_ignores_the_address_that_nomad_passes() {
         let proxy = json!({"ID": "p", "Service": "p", "Proxy": {"DestinationServiceName": "web"}});
-        let config = config("-address=nonsense -service=other", &proxy).unwrap();
+        let config = config("-address=nonsense", &proxy).unwrap();
         assert_eq!(config["node"]["cluster"], "web");
         assert_eq!(config["static_resources"]["listeners"], json!([]));
     }

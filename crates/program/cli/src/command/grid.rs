@@ -12,6 +12,7 @@ use tokio::time::sleep;
 
 use self::store::{Store, arguments, schema_in};
 use self::text::{Detail, say, table, without_escapes};
+use super::hidden;
 use super::output::{Failure, note};
 use crate::exit;
 use crate::flags::{GridCommand, GridFlags, GridShowFlags, GridWatchFlags};
@@ -38,6 +39,7 @@ async fn list(flags: &GridFlags) -> Result<(), Failure> {
     let [] = arguments(flags, [])?;
     let client = flags.http.client().await?;
     let folders = client.kv_keys(Keys::PREFIX, "/", &flags.http.query()).await.map_err(Failure::of(store::FAILED))?;
+    hidden::warn_if_reported(&client);
     let mut rows = vec![["Name", "Version", "Hosts", "State"].map(str::to_owned).into()];
     for name in folders.value.iter().filter_map(|it| it.strip_prefix(Keys::PREFIX)?.strip_suffix('/')) {
         let row = match Store::with_client(client.clone(), &flags.http, name).read().await {

@@ -19,9 +19,10 @@ use quorate_api::client::{Client, Query};
 use serde::Deserialize;
 
 use self::summary::Summary;
-use super::connect::get;
+use super::connect::{connect, get};
+use super::hidden;
 use super::kv::without_slash;
-use super::output::{Failure, note, print_block};
+use super::output::{Failure, note, print_block, require};
 use super::progress::Progress;
 use crate::exit;
 use crate::flags::{HttpFlags, ImportFlags};
@@ -32,6 +33,10 @@ pub(super) async fn import(mut flags: ImportFlags) -> Result<(), Failure> {
         return Err(Failure::new("Give the old Consul's address, such as http://old-consul:8500"));
     };
     let url = url.clone();
+    require(url.trim(), "The old Consul's address is empty")?;
+    if flags.prefix.as_deref() == Some("") {
+        return Err(Failure::new("-prefix is empty; for all keys write /, and for everything leave it out"));
+    }
     let transfer = Transfer {
         old: Endpoint::connect(old_flags(&mut flags, url)).await?,
         new: Endpoint::connect(new_flags(&flags)).await?,
@@ -44,11 +49,16 @@ pub(super) async fn import(mut flags: ImportFlags) -> Result<(), Failure> {
         return Err(Failure::new(format!("{address} is the agent to copy from; name the new one with -http-addr")));
     }
     let mut summary = Summary::default();
-    let copied = transfer.run(&flags, &mut summary).await;
+    let prefix = flags.prefix.as_deref().unwrap_or_default();
+    let copied = transfer.run(prefix, &mut summary).await;
     print_block(summary.text(&transfer))?;
     if let Err(failure) = copied {
         note(failure);
         return Err(Failure::new("The copy is incomplete. What was copied so far stays; run the same command again."));
+    }
+    if let Some(hidden) = hidden::among_keys(&transfer.old.client, without_slash(prefix)).await {
+        let problem = format!("The copy may be incomplete: at {}, {hidden}.", transfer.old.address());
+        return Err(Failure::with_code(problem, exit::IMPORT_INCOMPLETE));
     }
     if summary.is_complete() { Ok(()) } else { Err(Failure::silent(exit::IMPORT_INCOMPLETE)) }
 }
@@ -96,9 +106,10 @@ struct AgentSelf {
 
 impl Endpoint {
     async fn connect(flags: HttpFlags) -> Result<Self, Failure> {
-        let client = flags.client().await?;
+        let client = connect(&flags, None).await?;
         let failed = format!("Error querying the agent at {}", client.address().host_and_port());
-        let AgentSelf { config } = get(&client, "/v1/agent/self", &[], &Query::default(), &failed).await?;
+        let AgentSelf { config } =
+            get(&client.in_datacenter(""), "/v1/agent/self", &[], &Query::default(), &failed).await?;
         let datacenter = flags.datacenter.filter(|datacenter| *datacenter != config.datacenter);
         Ok(Self { client, datacenter, agent: config })
     }
@@ -122,10 +133,10 @@ struct Transfer {
 }
 
 impl Transfer {
-    async fn run(&self, flags: &ImportFlags, summary: &mut Summary) -> Result<(), Failure> {
+    async fn run(&self, prefix: &str, summary: &mut Summary) -> Result<(), Failure> {
         let mut progress = Progress::new();
-        self.copy_keys(without_slash(&flags.prefix), summary, &mut progress).await?;
-        if flags.prefix.is_empty() {
+        self.copy_keys(without_slash(prefix), summary, &mut progress).await?;
+        if prefix.is_empty() {
             self.copy_catalog(summary, &mut progress).await?;
             self.find_leftovers(summary).await?;
         }

@@ -6,10 +6,10 @@ use serde_json::{Map, Value, json};
 
 use super::config::load;
 use super::connect::{get, put};
-use super::history;
 use super::output::{Failure, columns, go_json, print, print_block, table};
+use super::{hidden, history};
 use crate::exit;
-use crate::flags::{EntryFlags, IntentionCommand, IntentionCreateFlags, IntentionMatchFlags};
+use crate::flags::{AgentFlags, EntryFlags, IntentionCommand, IntentionCreateFlags, IntentionMatchFlags};
 
 const PATH: &str = "/v1/connect/intentions";
 
@@ -92,6 +92,10 @@ async fn create(flags: &IntentionCreateFlags) -> Result<(), Failure> {
         [flags.allow, flags.deny, flags.file, flags.replace].map(Option::unwrap_or_default);
     let intentions = match &flags.rest.arguments[..] {
         _ if allows && denies => return Err(Failure::new("Only one of -allow or -deny may be specified.")),
+        _ if flags.allow == Some(false) && !denies => {
+            return Err(Failure::new("Error: to deny the connections, use -deny instead of -allow=false"));
+        }
+        [] if has_files => return Err(Failure::new("Error: -file needs at least one file")),
         _ if has_files && (allows || denies || !flags.meta.is_empty()) => {
             return Err(Failure::new("Error: with -file, the action and the metadata must be in the files"));
         }
@@ -178,9 +182,11 @@ async fn show(flags: &EntryFlags) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn list(flags: &EntryFlags) -> Result<(), Failure> {
+async fn list(flags: &AgentFlags) -> Result<(), Failure> {
     let failed = "Failed to retrieve the intentions list";
-    let all: Vec<Value> = get(&flags.agent.client().await?, PATH, &[], &flags.agent.query(), failed).await?;
+    let client = flags.client().await?;
+    let all: Vec<Value> = get(&client, PATH, &[], &flags.query(), failed).await?;
+    hidden::warn(&client, "intention", "").await;
     if all.is_empty() {
         return Err(Failure::with_code("There are no intentions.", exit::NO_INTENTIONS));
     }
@@ -199,7 +205,7 @@ async fn matching(IntentionMatchFlags { source, destination, rest }: &IntentionM
         (Some(true), Some(true)) => {
             return Err(Failure::new("Error: only one of -source or -destination may be specified"));
         }
-        (Some(true), _) => "source",
+        (Some(true), _) | (None, Some(false)) => "source",
         _ => "destination",
     };
     let path = format!("{PATH}/match");

@@ -1,14 +1,15 @@
-//! `kv get`, `kv put` and `kv delete`.
+//! `kv get` and `kv put`.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_api::KvPair;
-use quorate_api::client::{Delete, PutCondition, Write};
+use quorate_api::client::{PutCondition, Write};
 use quorate_base::text_file;
 
+use super::hidden;
 use super::history::read_past;
 use super::output::{Failure, at_most_one, columns, data, print, print_raw, text};
-use crate::flags::{KvDeleteFlags, KvGetFlags, KvPutFlags};
+use crate::flags::{KvGetFlags, KvPutFlags};
 use quorate_base::printable;
 
 /// Prints the value of a key, or the keys under a prefix.
@@ -34,13 +35,16 @@ pub(super) async fn get(flags: KvGetFlags) -> Result<(), Failure> {
     let query = flags.agent.query();
     let failed = "Error querying Consul agent";
     if keys {
-        let keys = client.kv_keys(&key, &flags.separator, &query).await.map_err(Failure::of(failed))?;
-        keys.value.iter().try_for_each(print)
+        let separator = if recurse { "" } else { &flags.separator };
+        let keys = client.kv_keys(&key, separator, &query).await.map_err(Failure::of(failed))?;
+        keys.value.iter().try_for_each(print)?;
     } else if recurse {
-        form.print_all(&client.kv_list(&key, &query).await.map_err(Failure::of(failed))?.value)
+        form.print_all(&client.kv_list(&key, &query).await.map_err(Failure::of(failed))?.value)?;
     } else {
-        form.print_one(&key, client.kv_get(&key, &query).await.map_err(Failure::of(failed))?.value.as_ref())
+        return form.print_one(&key, client.kv_get(&key, &query).await.map_err(Failure::of(failed))?.value.as_ref());
     }
+    hidden::warn(&client, "key", &key).await;
+    Ok(())
 }
 
 /// How keys are printed.
@@ -117,35 +121,6 @@ fn from_base64(data: &[u8]) -> Result<Vec<u8>, Failure> {
     let text = text_file::decode(data).map_err(Failure::of(failed))?;
     let illegal = |offset| Failure::new(format!("{failed}: illegal base64 data at input byte {offset}"));
     quorate_api::kv::decode_base64(text.trim_end().as_bytes()).map_err(illegal)
-}
-
-/// Deletes a key, or all keys under a prefix.
-pub(super) async fn delete(flags: KvDeleteFlags) -> Result<(), Failure> {
-    let key = key_of(flags.arguments)?;
-    let cas = flags.cas.unwrap_or(false);
-    let recurse = flags.recurse.unwrap_or(false);
-    let refused = match (cas, recurse, flags.modify_index) {
-        (_, false, _) if key.is_empty() => Some("Error! Missing KEY argument"),
-        (true, _, 0) => Some("Cannot delete a key that does not exist. Provide a -modify-index greater than than 0."),
-        (false, _, 1..) => Some("Cannot specify -modify-index without -cas!"),
-        (true, true, _) => Some("Cannot specify both -cas and -recurse!"),
-        _ => None,
-    };
-    if let Some(refused) = refused {
-        return Err(Failure::new(refused));
-    }
-    let client = flags.agent.client().await?;
-    let (delete, failed, success) = if recurse {
-        (Delete::Recurse, format!("Error! Did not delete prefix {key}"), format!("Deleted keys with prefix: {key}"))
-    } else if cas {
-        (Delete::Cas(flags.modify_index), format!("Error! Did not delete key {key}"), format!("Deleted key: {key}"))
-    } else {
-        (Delete::Key, format!("Error deleting key {key}"), format!("Deleted key: {key}"))
-    };
-    match client.kv_delete(&key, delete).await.map_err(Failure::of(&failed))? {
-        false if cas => Err(Failure::new(format!("{failed}: CAS failed"))),
-        _ => print(format!("Success! {success}")),
-    }
 }
 
 /// The key or prefix in the arguments.

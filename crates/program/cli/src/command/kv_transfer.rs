@@ -14,14 +14,16 @@ use quorate_state::Record;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
+use super::hidden;
 use super::history::read_past;
 use super::key_transactions::{OPERATIONS_MAX, run};
 use super::kv::key_of;
-use super::output::{Failure, go_json, note, print, print_raw, text_data, write};
+use super::output::{Failure, go_json, note, print, print_raw, require, text_data, write};
 use super::progress::Progress;
 use super::snapshot::{cannot_open, read_archive};
 use crate::flags::{KvExportFlags, KvImportFlags};
 use quorate_base::printable;
+use quorate_base::spelling::did_you_mean;
 
 /// A key in an export.
 #[derive(Serialize)]
@@ -35,14 +37,25 @@ struct Exported<'a> {
 /// A key to import. Like Go, the decoder ignores the case of field names, so answers of the HTTP API can be imported
 /// too.
 #[derive(Default, Deserialize)]
-#[serde(default, rename = "struct { Entry } loose")]
+#[serde(default, rename = "struct { Entry }")]
 struct Imported {
     key: String,
     flags: u64,
     value: String,
     namespace: String,
     partition: String,
+    #[serde(rename = "CreateIndex")]
+    _create_index: u64,
+    #[serde(rename = "ModifyIndex")]
+    _modify_index: u64,
+    #[serde(rename = "LockIndex")]
+    _lock_index: u64,
+    #[serde(rename = "Session")]
+    _session: String,
 }
+
+/// The fields that Consul's export has.
+const FIELDS: [&str; 5] = ["key", "flags", "value", "namespace", "partition"];
 
 impl Imported {
     /// Refuses a key of a different namespace or partition. Only the default ones exist, where it could overwrite a key
@@ -66,12 +79,23 @@ pub(super) async fn export(flags: KvExportFlags) -> Result<(), Failure> {
     if let Some(path) = &flags.snapshot {
         return print_export(&keys_in_snapshot(path, &prefix)?);
     }
+    // The history refuses a token that may not write all of these keys, so it hides none.
     if let Some(moment) = &flags.as_of {
         let past = read_past(&flags.agent, &prefix, true, moment).await?;
         return print_export(&past.entries).and_then(|()| past.check_complete());
     }
-    let pairs = flags.agent.client().await?.kv_list(&prefix, &flags.agent.query()).await;
-    print_export(&pairs.map_err(Failure::of("Error querying Consul agent"))?.value)
+    let client = flags.agent.client().await?;
+    let pairs =
+        client.kv_list(&prefix, &flags.agent.query()).await.map_err(Failure::of("Error querying Consul agent"))?;
+    match hidden::among_keys(&client, &prefix).await {
+        None => {}
+        Some(hidden) if flags.partial == Some(true) => note(format_args!("Warning: {hidden}")),
+        Some(hidden) => {
+            let remedy = "Use a token that may read all of these keys, or -partial";
+            return Err(Failure::new(format!("Error! Nothing was exported: {hidden}. {remedy}")));
+        }
+    }
+    print_export(&pairs.value)
 }
 
 /// The keys with a prefix in a snapshot. Its checksums come last, so all of it is read first.
@@ -166,12 +190,16 @@ fn from_json(json: &[u8]) -> Result<Vec<TxnKv>, Failure> {
     let failed = "Cannot unmarshal data";
     // The decoder below ignores anything after the first value.
     quorate_json::from_slice::<IgnoredAny>(json).map_err(Failure::of(failed))?;
-    let entries: Option<Vec<Imported>> = go_json::from_slice(json).map_err(Failure::of(failed))?;
+    let entries: Option<Vec<Imported>> = go_json::from_slice(json).map_err(|error| {
+        let hint = error.unknown_field().map(|field| did_you_mean(field, FIELDS)).unwrap_or_default();
+        Failure::new(format!("{failed}: {error}{hint}"))
+    })?;
     // It also turns half of a surrogate pair into U+FFFD. Python writes bytes that are not UTF-8 that way.
     if entries.iter().flatten().any(|entry| entry.key.contains(char::REPLACEMENT_CHARACTER)) {
         quorate_json::value(json).map_err(Failure::of(failed))?;
     }
     let decode = |entry: Imported| {
+        require(&entry.key, "Error! An entry has no key; nothing was imported")?;
         entry.check_tenant()?;
         let Imported { key, flags, value, .. } = entry;
         let value = quorate_api::kv::decode_base64(value.as_bytes()).map_err(|offset| {
@@ -230,6 +258,9 @@ mod tests {
         for damaged in [&b"{}"[..], b"[] []", b"[", br#"[{"key":1}]"#, br#"[{"key":"caf\udce9"}]"#] {
             assert!(from_json(damaged).unwrap_err().to_string().starts_with("Cannot unmarshal data: "));
         }
+        let refused = from_json(br#"[{"key":"a","value":"YQ=="},{"key":"b","valeu":"YQ=="}]"#).unwrap_err();
+        assert_eq!(refused.to_string(), r#"Cannot unmarshal data: json: unknown field "valeu"; did you mean "value"?"#);
+        assert!(from_json(br#"[{"key":"a"},{"value":"YQ=="}]"#).unwrap_err().to_string().contains("has no key"));
         for tenant in ["namespace", "partition"] {
             let json = format!(r#"[{{"key":"a","value":"YQ=="}},{{"key":"a","value":"Yg==","{tenant}":"x"}}]"#);
             let refused = from_json(json.as_bytes()).unwrap_err().to_string();

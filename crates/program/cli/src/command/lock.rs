@@ -23,7 +23,7 @@ use quorate_api::client::Client;
 
 pub(super) use self::holding::Holding;
 use self::holding::HoldingError;
-use super::output::{Failure, note, print, text};
+use super::output::{Failure, note, print, require, text};
 use super::session::{renew, ttl, while_it_lives};
 use crate::exit;
 use crate::flags::LockFlags;
@@ -85,10 +85,13 @@ impl Job {
             return Err(Failure::new("Number for 'monitor-retry' must be >= 0"));
         }
         let words = flags.arguments.split_off(1);
-        let prefix = cleaned(&text(flags.arguments.remove(0))?);
+        let typed = text(flags.arguments.remove(0))?;
+        let prefix = cleaned(&typed);
         if prefix.is_empty() && flags.n > 1 {
             return Err(Failure::new("Lock setup failed: a semaphore needs a prefix for its keys"));
         }
+        // With an unset variable, the command would run under a different lock than its rivals.
+        require(&typed, "Lock setup failed: the prefix is empty; for the key .lock, write /")?;
         let script = Script::new(words, flags.shell.unwrap_or(true));
         let client = flags.http.client().await?;
         let time_limit = (wait.0 > 0).then(|| wait.to_std());

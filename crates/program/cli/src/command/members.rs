@@ -7,7 +7,8 @@ use regex::Regex;
 use serde::Deserialize;
 
 use super::connect::get;
-use super::output::{Failure, print, print_block, table};
+use super::hidden;
+use super::output::{Failure, no_arguments, print, print_block, table};
 use crate::exit;
 use crate::flags::{BareFlags, MembersFlags};
 
@@ -25,7 +26,7 @@ struct Member {
 /// Prints the members as a table.
 pub(super) async fn members(flags: MembersFlags) -> Result<(), Failure> {
     let status = Regex::new(&flags.status).map_err(Failure::of("Failed to compile status regexp"))?;
-    let client = flags.http.client().await?;
+    let client = flags.http.local_client().await?;
     let mut parameters = vec![("segment", flags.segment.as_str())];
     if flags.wan.unwrap_or(false) {
         parameters.push(("wan", "1"));
@@ -35,6 +36,7 @@ pub(super) async fn members(flags: MembersFlags) -> Result<(), Failure> {
     // The answer is `null` if there is no such pool.
     let members: Option<Vec<Member>> =
         get(&client, path, &parameters, &flags.http.query(), "Error retrieving members").await?;
+    hidden::warn(&client, "node", "").await;
     let mut members = members.unwrap_or_default();
     members.retain(|member| status.is_match(state(member.status)));
     if members.is_empty() {
@@ -139,7 +141,8 @@ fn state(number: i64) -> &'static str {
 
 /// Prints the agent's statistics by component.
 pub(super) async fn info(flags: BareFlags) -> Result<(), Failure> {
-    let agent = flags.http.client().await?.agent_self().await.map_err(Failure::of("Error querying agent"))?;
+    no_arguments(&flags.arguments)?;
+    let agent = flags.http.local_client().await?.agent_self().await.map_err(Failure::of("Error querying agent"))?;
     for (part, values) in &agent.stats {
         print(format!("{part}:"))?;
         for (name, value) in values {

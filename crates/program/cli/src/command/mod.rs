@@ -19,6 +19,7 @@ mod explain;
 mod failover;
 mod grid;
 mod hand_back;
+mod hidden;
 mod history;
 mod import;
 mod intention;
@@ -26,6 +27,7 @@ mod key_transactions;
 mod keygen;
 mod keyring;
 mod kv;
+mod kv_delete;
 mod kv_transfer;
 mod lock;
 mod login;
@@ -53,7 +55,7 @@ mod version;
 mod watch;
 
 pub(crate) use self::demo::end_with_demo;
-pub(crate) use self::output::{Failure, note, print_block};
+pub(crate) use self::output::{Failure, print_block};
 use crate::agent::Agent;
 use crate::flags::{
     CatalogCommand, Command, ConnectCommand, KvCommand, OperatorCommand, RaftCommand, ServicesCommand, SnapshotCommand,
@@ -65,7 +67,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
     match command {
         Command::Kv(KvCommand::Get(flags)) => kv::get(flags).await,
         Command::Kv(KvCommand::Put(flags)) => kv::put(flags).await,
-        Command::Kv(KvCommand::Delete(flags)) => kv::delete(flags).await,
+        Command::Kv(KvCommand::Delete(flags)) => kv_delete::delete(flags).await,
         Command::Kv(KvCommand::Export(flags)) => kv_transfer::export(flags).await,
         Command::Kv(KvCommand::Import(flags)) => kv_transfer::import(flags).await,
         Command::Kv(KvCommand::History(flags)) => history::of_key(flags).await,

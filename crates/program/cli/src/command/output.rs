@@ -115,7 +115,7 @@ pub(super) fn at_most_one(arguments: Vec<OsString>) -> Result<Option<OsString>, 
 }
 
 /// Refuses arguments to a command that takes none.
-pub(super) fn no_arguments(arguments: &[OsString]) -> Result<(), Failure> {
+pub(super) fn no_arguments<T>(arguments: &[T]) -> Result<(), Failure> {
     if arguments.is_empty() {
         return Ok(());
     }
@@ -127,9 +127,9 @@ pub(super) fn require(value: &str, message: &str) -> Result<(), Failure> {
     if value.is_empty() { Err(Failure::new(message)) } else { Ok(()) }
 }
 
-/// Replaces a field with the value of a flag, unless that is empty.
-pub(super) fn replace_if_given(field: &mut String, flag: &str) {
-    if !flag.is_empty() {
+/// Replaces a field with the value of a flag, if that is given.
+pub(super) fn replace_if_given(field: &mut String, flag: &Option<String>) {
+    if let Some(flag) = flag {
         flag.clone_into(field);
     }
 }

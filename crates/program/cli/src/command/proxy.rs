@@ -4,13 +4,13 @@ mod telemetry;
 
 use quorate_api::client::Client;
 use quorate_base::metrics::Registry;
-use quorate_config::input;
 use quorate_config::settings::{LogSettings, TelemetrySettings};
 use quorate_proxy::{Config, Endpoint, Inbound, Proxy, Registration, Source, Upstream};
 use quorate_scripts::child::Shutdown;
 use tokio::sync::watch;
 
-use super::output::{Failure, no_arguments, note, print, print_block};
+use super::envoy::{given, given_proxy_id, or_variable};
+use super::output::{Failure, no_arguments, print, print_block};
 use crate::agent::Agent;
 use crate::flags::ProxyFlags;
 
@@ -21,7 +21,7 @@ pub(super) async fn run(flags: ProxyFlags, agent: &dyn Agent) -> Result<(), Fail
     if given(&flags.pprof_addr).is_some() {
         return Err(Failure::new("-pprof-addr is not supported: it serves profiles of Go programs"));
     }
-    let client = flags.http.client().await?;
+    let client = flags.http.local_client().await?;
     print("==> Consul Connect proxy starting...")?;
     let source = source(&flags, &client).await?;
     let registration = registration(&flags)?;
@@ -52,15 +52,9 @@ pub(super) async fn run(flags: ProxyFlags, agent: &dyn Agent) -> Result<(), Fail
     print("==> Consul Connect proxy shutdown")
 }
 
-/// In Go, an empty flag is the same as none.
-fn given(flag: &Option<String>) -> Option<&str> {
-    flag.as_deref().filter(|text| !text.is_empty())
-}
-
 async fn source(flags: &ProxyFlags, client: &Client) -> Result<Source, Failure> {
-    let or_variable = |flag, name| given(flag).map(str::to_owned).or_else(|| input::variable(name));
     let id = match (
-        or_variable(&flags.proxy_id, "CONNECT_PROXY_ID"),
+        given_proxy_id(&flags.proxy_id, &flags.sidecar_for),
         or_variable(&flags.sidecar_for, "CONNECT_SIDECAR_FOR"),
     ) {
         (Some(id), _) => id,
@@ -70,7 +64,8 @@ async fn source(flags: &ProxyFlags, client: &Client) -> Result<Source, Failure> 
     if !flags.upstream.is_empty()
         || [&flags.service, &flags.listen, &flags.service_addr].into_iter().any(|flag| given(flag).is_some())
     {
-        note("Warning: the proxy's registration overrides -service, -upstream, -listen and -service-addr");
+        let problem = "a registered proxy takes neither -service, -upstream, -listen nor -service-addr";
+        return Err(Failure::of(PREPARING)(problem));
     }
     print("    Configuration mode: Agent API")?;
     print(format!("              Proxy ID: {id}"))?;

@@ -33,7 +33,7 @@ pub(super) async fn run(flags: &RedirectFlags) -> Result<(), Failure> {
 async fn redirect(flags: &RedirectFlags) -> Result<(), Failure> {
     let mut redirection = of_flags(flags).map_err(Failure::new)?;
     if let Some(id) = given(&flags.proxy_id) {
-        let client = flags.agent.client().await?;
+        let client = flags.agent.local_client().await?;
         let query = Query::default();
         let failed = format!("{NO_CONFIGURATION}: failed to fetch proxy service from Consul Agent");
         let proxy: Value = get(&client, &format!("/v1/agent/service/{id}"), &[], &query, &failed).await?;

@@ -24,7 +24,7 @@ pub(super) async fn rtt(flags: RttFlags) -> Result<(), Failure> {
     };
     let (area, found) = match is_wan {
         true => ("WAN", between_servers(&client, &one, &other).await?),
-        false => ("LAN", between_nodes(&client, &one, &other).await?),
+        false => ("LAN", between_nodes(&client, &flags.http.query(), &one, &other).await?),
     };
     let missing = |name: &str| Failure::new(format!("Could not find a coordinate for node {name:?}"));
     let here = found.0.ok_or_else(|| missing(&one))?;
@@ -41,8 +41,8 @@ async fn own_name(client: &Client, is_wan: bool) -> Result<String, Failure> {
     Ok(if is_wan { format!("{}.{}", own.node_name, own.datacenter) } else { own.node_name.into_owned() })
 }
 
-async fn between_nodes(client: &Client, one: &str, other: &str) -> Result<Pair, Failure> {
-    let all = client.coordinate_nodes(&Query::default()).await.map_err(Failure::of(FAILED))?.value;
+async fn between_nodes(client: &Client, query: &Query, one: &str, other: &str) -> Result<Pair, Failure> {
+    let all = client.coordinate_nodes(query).await.map_err(Failure::of(FAILED))?.value;
     let [of_one, of_other] = [one, other].map(|name| named(&all, name).collect::<Vec<_>>());
     let segment = common_segment(of_one.iter().map(|of| &*of.segment), of_other.iter().map(|of| &*of.segment));
     let in_it = |of_node: &[&NodeCoordinate<'_>]| of_node.iter().find(|of| of.segment == segment)?.coordinate.to_base();

@@ -19,13 +19,17 @@ pub(super) async fn register(flags: ServicesRegisterFlags) -> Result<(), Failure
         }
         (true, false) => vec![typed(&flags)?],
         (false, false) => return Err(Failure::new("Service registration requires arguments or -name, not both.")),
-        (false, true) => of_files(&flags.arguments)?,
+        (false, true) => of_files(&flags.arguments, refuse_other)?,
     };
-    let client = flags.agent.client().await?;
-    for service in services {
+    let client = flags.agent.local_client().await?;
+    for mut service in services {
+        let own_token = service.remove("Token").and_then(|token| token.as_str().map(str::to_owned));
+        let own_token = own_token.filter(|token| !token.is_empty());
         let name = service.get("Name").and_then(Value::as_str).unwrap_or_default().to_owned();
         let failed = format!("Error registering service {name:?}");
         let body = serde_json::to_vec(&service).map_err(Failure::of(&failed))?;
+        // The agent stores the request's token with the service, and would drop the one in the body.
+        let client = own_token.map_or_else(|| client.clone(), |token| client.with_token(&token));
         put(&client, "/v1/agent/service/register", &[], body, &failed).await?;
         print(format!("Registered service: {name}"))?;
     }
@@ -41,7 +45,7 @@ pub(super) async fn deregister(flags: ServicesDeregisterFlags) -> Result<(), Fai
         (false, false) => {
             return Err(Failure::new("Service deregistration requires either -id or arguments, not both."));
         }
-        _ => of_files(&flags.arguments)?
+        _ => of_files(&flags.arguments, |_| Ok(()))?
             .into_iter()
             .map(|service| {
                 let text = |key: &str| service.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
@@ -51,7 +55,7 @@ pub(super) async fn deregister(flags: ServicesDeregisterFlags) -> Result<(), Fai
             })
             .collect(),
     };
-    let client = flags.agent.client().await?;
+    let client = flags.agent.local_client().await?;
     for (id, name) in services {
         let path = format!("/v1/agent/service/deregister/{id}");
         put(&client, &path, &[("must-exist", "")], Vec::new(), &format!("Error deregistering service {name:?}"))
@@ -80,24 +84,34 @@ fn typed(flags: &ServicesRegisterFlags) -> Result<Map<String, Value>, Failure> {
     Ok(service)
 }
 
-/// The services that files define, in the API's format.
-fn of_files(paths: &[PathBuf]) -> Result<Vec<Map<String, Value>>, Failure> {
+/// The services that files define, in the API's format. `other` decides about their checks and watches.
+fn of_files(
+    paths: &[PathBuf],
+    other: fn(&Definition) -> Result<(), Failure>,
+) -> Result<Vec<Map<String, Value>>, Failure> {
     let mut services = Vec::new();
     for path in paths {
         let mut skipped = Vec::new();
         let definitions =
             definitions_of(path, &mut skipped).map_err(Failure::of("Error")).map_err(Failure::multiline)?;
         skipped.iter().for_each(note);
-        for other in definitions.iter().filter(|definition| definition.kind != DefinitionKind::Service) {
-            let file = other.file.display();
-            let line = other.line;
-            let kind = other.kind.name();
-            note(format_args!("{file}:{line}: skipped, because this {kind} is not part of a service"));
+        let (own, others): (Vec<_>, Vec<_>) =
+            definitions.iter().partition(|definition| definition.kind == DefinitionKind::Service);
+        others.into_iter().try_for_each(other)?;
+        if own.is_empty() {
+            return Err(Failure::new(format!("Error: {} defines no service", path.display())));
         }
-        let of_file = definitions.iter().filter(|definition| definition.kind == DefinitionKind::Service);
-        services.extend(of_file.map(as_body));
+        services.extend(own.into_iter().map(as_body));
     }
     Ok(services)
+}
+
+/// A service whose check was left out would count as healthy.
+fn refuse_other(definition: &Definition) -> Result<(), Failure> {
+    let file = definition.file.display();
+    let line = definition.line;
+    let kind = definition.kind.name();
+    Err(Failure::new(format!("Error: {file}:{line}: this {kind} is not part of a service, so it can't be registered")))
 }
 
 /// The API numbers `Check` before `Checks`, and a file the other way round. So this starts from the agent's own reading
@@ -173,7 +187,7 @@ mod tests {
             tagged_addresses { lan_ipv4 { address = "10.0.0.1" port = 1 } }
             check { id = "c" args = ["x"] tls_skip_verify = true h2ping_use_tls = false header { x_y = ["z"] } } }"#;
         std::fs::write(&path, text).unwrap();
-        let services = of_files(std::slice::from_ref(&path));
+        let services = of_files(std::slice::from_ref(&path), refuse_other);
         std::fs::remove_file(&path).unwrap();
         let expected = json!({
             "ID": "w1", "Name": "web", "Port": 80, "Meta": {"a_b": "c"}, "EnableTagOverride": true,

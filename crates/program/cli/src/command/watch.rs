@@ -8,6 +8,7 @@ use quorate_agent::run::{Guard, Running};
 use quorate_api::client::Client;
 use quorate_json::whitespace::indented;
 
+use super::hidden;
 use super::output::{Failure, note, print_raw};
 use crate::flags::WatchFlags;
 use quorate_scripts::child::{Script, Shutdown, end_beside, failure};
@@ -18,6 +19,9 @@ pub(super) async fn watch(mut flags: WatchFlags) -> Result<(), Failure> {
     let words = std::mem::take(&mut flags.arguments);
     if let known @ ("connect_roots" | "connect_leaf" | "agent_service") = flags.kind.as_str() {
         return Err(Failure::new(format!("Type {known} is not supported in the CLI tool")));
+    }
+    if words.is_empty() && flags.shell.is_some() {
+        return Err(Failure::new("-shell works only with a command"));
     }
     let query = flags.http.query();
     let script = (!words.is_empty()).then(|| Script::new(words, flags.shell.unwrap_or(true)));
@@ -53,12 +57,16 @@ async fn run(mut plan: Plan, client: &Client, script: Option<&Script>) -> Result
     client.status_leader().await.map_err(Failure::of(QUERY_FAILED))?;
     let Some(script) = script else {
         let news = plan.next().await.map_err(Failure::of(QUERY_FAILED))?;
+        hidden::warn_if_reported(client);
         return print_raw(indented(news.json.as_bytes(), usize::MAX));
     };
     let guard = Arc::new(Guard::default());
+    let mut has_warned = false;
     loop {
         let again = |problem: &str, wait: Duration| note(format_args!("Retrying in {wait:?}: {problem}"));
-        handle(script, &plan.news(again).await, &guard).await?;
+        let news = plan.news(again).await;
+        has_warned = has_warned || hidden::warn_if_reported(client);
+        handle(script, &news, &guard).await?;
     }
 }
 

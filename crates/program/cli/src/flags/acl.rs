@@ -1,6 +1,6 @@
 //! The flags of `acl`, except those of auth methods and binding rules.
 
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
 use quorate_base::duration::GoDuration;
 
 use super::{AgentFlags, HttpFlags, go_bool, go_duration};
@@ -14,7 +14,7 @@ pub(crate) enum TokenCommand {
     /// Prints a token.
     #[command(after_help = "Example: quorate acl token read -self")]
     Read(TokenReadFlags),
-    /// Changes a token. It loses what you don't name, unless you use the -append or -merge flags.
+    /// Changes a token. A list that you name is replaced, unless you use the -append or -merge flags. The others stay.
     #[command(after_help = "Example: quorate acl token update -id=anonymous -append-policy-name=dns")]
     Update(Box<TokenUpdateFlags>),
     /// Creates a token with the same permissions as another.
@@ -190,6 +190,23 @@ pub(crate) struct GrantFlags {
     pub(crate) templated_policy_file: String,
 }
 
+/// One of the lists of a token or a role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum GrantList {
+    Policies,
+    Roles,
+    ServiceIdentities,
+    NodeIdentities,
+    TemplatedPolicies,
+}
+
+/// What can be cleared in a policy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum PolicyField {
+    Rules,
+    Datacenters,
+}
+
 /// The roles of a token.
 #[derive(Debug, Args)]
 pub(crate) struct RoleLinkFlags {
@@ -257,14 +274,20 @@ pub(crate) struct TokenUpdateFlags {
     #[command(flatten)]
     pub(crate) which: AccessorFlags,
     /// For people to read.
-    #[arg(long, default_value = "", hide_default_value = true, value_name = "TEXT")]
-    pub(crate) description: String,
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) description: Option<String>,
     #[command(flatten)]
     pub(crate) grants: GrantFlags,
     #[command(flatten)]
     pub(crate) roles: RoleLinkFlags,
     #[command(flatten)]
     pub(crate) append: AppendFlags,
+    /// Empty a list first: policies, roles, service-identities, node-identities or templated-policies. May be repeated.
+    #[arg(long, value_name = "LIST", hide_possible_values = true)]
+    pub(crate) clear: Vec<GrantList>,
+    /// Empty all lists that you neither name nor merge.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) no_merge: Option<bool>,
     /// Keep the policies that it has.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) merge_policies: Option<bool>,
@@ -371,6 +394,9 @@ pub(crate) struct PolicyUpdateFlags {
     /// The policy's id, or a unique prefix of it. Without it, -name says which policy.
     #[arg(long, default_value = "", hide_default_value = true)]
     pub(crate) id: String,
+    /// Empty a field: rules, or datacenters to make it hold in all. May be repeated.
+    #[arg(long, value_name = "FIELD", hide_possible_values = true)]
+    pub(crate) clear: Vec<PolicyField>,
     /// Empty all that you don't name.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) no_merge: Option<bool>,
@@ -382,11 +408,11 @@ pub(crate) struct PolicyUpdateFlags {
 #[derive(Debug, Args)]
 pub(crate) struct RoleFlags {
     /// The role's name.
-    #[arg(long, default_value = "", hide_default_value = true)]
-    pub(crate) name: String,
+    #[arg(long)]
+    pub(crate) name: Option<String>,
     /// For people to read.
-    #[arg(long, default_value = "", hide_default_value = true, value_name = "TEXT")]
-    pub(crate) description: String,
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) description: Option<String>,
     #[command(flatten)]
     pub(crate) grants: GrantFlags,
     #[command(flatten)]
@@ -400,6 +426,9 @@ pub(crate) struct RoleUpdateFlags {
     /// The role's id, or a unique prefix of it.
     #[arg(long, default_value = "", hide_default_value = true)]
     pub(crate) id: String,
+    /// Empty a list first: policies, service-identities, node-identities or templated-policies. May be repeated.
+    #[arg(long, value_name = "LIST", hide_possible_values = true)]
+    pub(crate) clear: Vec<GrantList>,
     /// Empty all that you don't name.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) no_merge: Option<bool>,

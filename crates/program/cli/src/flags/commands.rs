@@ -452,8 +452,8 @@ pub(crate) struct ImportFlags {
     #[arg(long)]
     pub(crate) datacenter: Option<String>,
     /// Only keys under this prefix, and no services or checks.
-    #[arg(long, default_value = "", hide_default_value = true)]
-    pub(crate) prefix: String,
+    #[arg(long)]
+    pub(crate) prefix: Option<String>,
     /// Replace entries that differ here with those of the old Consul.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) overwrite: Option<bool>,

@@ -47,7 +47,7 @@ pub(crate) enum IntentionCommand {
     Get(EntryFlags),
     /// Lists all intentions by precedence.
     #[command(after_help = "Example: quorate intention list")]
-    List(EntryFlags),
+    List(AgentFlags),
     /// Lists the intentions that apply to a service, by precedence.
     #[command(after_help = "Example: quorate intention match db")]
     #[command(override_usage = "quorate intention match [OPTIONS] SERVICE")]
@@ -98,7 +98,7 @@ pub(crate) struct ConfigReadFlags {
     #[arg(long, default_value = "", hide_default_value = true)]
     pub(crate) name: String,
     #[command(flatten)]
-    pub(crate) rest: EntryFlags,
+    pub(crate) agent: AgentFlags,
 }
 
 #[derive(Debug, Args)]
@@ -110,7 +110,7 @@ pub(crate) struct ConfigListFlags {
     #[arg(long, default_value = "", hide_default_value = true)]
     pub(crate) filter: String,
     #[command(flatten)]
-    pub(crate) rest: EntryFlags,
+    pub(crate) agent: AgentFlags,
 }
 
 #[derive(Debug, Args)]

@@ -62,7 +62,7 @@ pub(crate) struct EnvoyFlags {
     pub(crate) arguments: Vec<OsString>,
 }
 
-/// Which gateway to run, and how to register it. As in Consul, a sidecar ignores the addresses: Nomad always passes one.
+/// Which gateway to run, and how to register it. As in Consul, a sidecar ignores `-address`: Nomad always passes one.
 #[derive(Debug, Args)]
 pub(crate) struct GatewayFlags {
     /// Run a gateway: mesh, ingress or terminating. Without -proxy-id or -register, the agent must have exactly one.
@@ -78,13 +78,13 @@ pub(crate) struct GatewayFlags {
     /// next two flags, it takes address templates.
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) address: Option<String>,
-    /// The gateway's address for other datacenters.
+    /// With -register: the gateway's address for other datacenters.
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) wan_address: Option<String>,
-    /// Listen here instead of on those addresses. May be repeated.
+    /// With -register: listen here instead of on those addresses. May be repeated.
     #[arg(long, value_name = "NAME=IP:PORT")]
     pub(crate) bind_address: Vec<String>,
-    /// Deregister the gateway when its check has failed for this long.
+    /// With -register: deregister the gateway when its check has failed for this long.
     #[arg(long, default_value = "6h", value_name = "DURATION")]
     pub(crate) deregister_after_critical: String,
     // The old spelling of -gateway=mesh.

@@ -41,9 +41,9 @@ pub(crate) struct FailoverFlags {
     /// (-r) The reason for a downtime, a maintenance or an acknowledgement.
     #[arg(long, alias = "r")]
     pub(crate) reason: Option<String>,
-    /// (-u) How long a downtime or a maintenance lasts.
-    #[arg(long, alias = "u", default_value = "10m")]
-    pub(crate) duration: String,
+    /// (-u) How long a downtime or a maintenance lasts; default 10m.
+    #[arg(long, alias = "u")]
+    pub(crate) duration: Option<String>,
     /// (-R) prefer, neutral, prefer_not or must_not.
     #[arg(long, alias = "R", value_name = "RULE")]
     pub(crate) promotion_rule: Option<String>,

@@ -8,8 +8,9 @@ use std::path::PathBuf;
 use clap::error::{ContextKind, ContextValue};
 
 use super::go_bool;
+use super::rules::Typed;
 use crate::exit::{self, Exit};
-use quorate_config::suggestions::nearest_of;
+use quorate_base::spelling::nearest;
 
 /// What to print instead of running a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,8 +44,9 @@ const MISSING_COMMANDS: &[&str] = &["connect expose", "peering", "troubleshoot"]
 pub(super) struct Rewritten {
     /// With the program's name.
     pub(super) arguments: Vec<OsString>,
-    /// The name of a flag that comes too late, and so counts as an argument.
-    pub(super) late_flag: Option<String>,
+    /// The command's words, such as `kv put`.
+    pub(super) command: String,
+    pub(super) typed: Vec<Typed>,
 }
 
 /// Rewrites a command line for clap. `arguments` do not include the program's name.
@@ -61,7 +63,6 @@ pub(super) fn rewrite(
     }
     let mut rewriter = Rewriter::new(root);
     let mut arguments = arguments.into_iter();
-    let mut late_flag = None;
     while let Some(argument) = arguments.next() {
         if argument.as_bytes().starts_with(b"-") {
             rewriter.default_subcommand()?;
@@ -76,18 +77,11 @@ pub(super) fn rewrite(
             None if rewriter.words == ["failover"] => {
                 rewriter.flag(Flag { name: "command".to_owned(), value: Some(argument) }, &mut arguments)?;
             }
+            // The first argument ends the flags, as `--` does.
+            None if argument == "--" => rewriter.arguments(arguments.by_ref().collect())?,
             None => {
-                if argument != "--" {
-                    late_flag = rewriter.first_flag_among(arguments.as_slice());
-                }
-                // The first argument ends the flags, as `--` does. Commands that take none ignore them, as in Consul.
-                if rewriter.command.get_positionals().next().is_none() {
-                    break;
-                }
-                rewriter.rewritten.push("--".into());
-                rewriter.rewritten.extend((argument != "--").then_some(argument));
-                rewriter.rewritten.extend(arguments);
-                break;
+                rewriter.refuse_late_flags(arguments.as_slice())?;
+                rewriter.arguments([argument].into_iter().chain(arguments.by_ref()).collect())?;
             }
         }
     }
@@ -95,7 +89,7 @@ pub(super) fn rewrite(
     if rewriter.command.has_subcommands() {
         return Err(rewriter.no_command());
     }
-    Ok(Rewritten { arguments: rewriter.rewritten, late_flag })
+    Ok(Rewritten { arguments: rewriter.rewritten, command: rewriter.words.join(" "), typed: rewriter.typed })
 }
 
 fn is_help(argument: &OsStr) -> bool {
@@ -124,6 +118,7 @@ struct Rewriter<'a> {
     /// The words that led to `command`.
     words: Vec<String>,
     rewritten: Vec<OsString>,
+    typed: Vec<Typed>,
 }
 
 /// A flag as it was typed.
@@ -150,7 +145,7 @@ fn flag(argument: &OsStr) -> Result<Option<Flag>, Misuse> {
 
 impl<'a> Rewriter<'a> {
     fn new(root: &'a clap::Command) -> Self {
-        Self { command: root, words: Vec::new(), rewritten: vec![OsString::from("quorate")] }
+        Self { command: root, words: Vec::new(), rewritten: vec![OsString::from("quorate")], typed: Vec::new() }
     }
 
     fn subcommand(&mut self, argument: &OsStr) -> Result<(), Misuse> {
@@ -183,7 +178,7 @@ impl<'a> Rewriter<'a> {
     fn unknown_command(&self, word: &str) -> Misuse {
         let above: String = self.words.iter().map(|word| format!("{word} ")).collect();
         let known = self.command.get_subcommands().map(clap::Command::get_name);
-        let suggestion = nearest_of(word, known).map(|known| format!("; did you mean \"{above}{known}\"?"));
+        let suggestion = nearest(word, known).map(|known| format!("; did you mean \"{above}{known}\"?"));
         let suggestion = suggestion.unwrap_or_default();
         let text =
             format!("unknown command \"{above}{word}\"{suggestion}\nRun \"quorate {above}-h\" for a list of commands.");
@@ -215,24 +210,50 @@ impl<'a> Rewriter<'a> {
         if value.to_str().is_none() && known.get_value_parser().type_id() != TypeId::of::<PathBuf>() {
             return Err(Misuse::RuleError(format!("invalid value {value:?} for flag -{name}: it is not UTF-8")));
         }
+        let text = value.to_string_lossy();
+        self.typed.push(Typed {
+            name: known.get_long().unwrap_or(&name).to_owned(),
+            value: (!is_switch || go_bool(&text) == Ok(true)).then(|| text.into_owned()),
+            is_list: matches!(known.get_action(), clap::ArgAction::Append),
+        });
         let mut rewritten = OsString::from(format!("--{name}="));
         rewritten.push(value);
         self.rewritten.push(rewritten);
         Ok(())
     }
 
-    /// The first of the command's flags among its arguments, unless those are a different program's command line.
-    fn first_flag_among(&self, arguments: &[OsString]) -> Option<String> {
-        if matches!(self.command.get_name(), "envoy" | "exec" | "lock" | "watch") {
-            return None;
+    fn arguments(&mut self, arguments: Vec<OsString>) -> Result<(), Misuse> {
+        if self.command.get_positionals().next().is_none() && !arguments.is_empty() {
+            return Err(Misuse::RuleError(format!("Too many arguments (expected 0, got {})", arguments.len())));
         }
-        let mut typed = arguments.iter().filter_map(|argument| flag(argument).ok()?).map(|flag| flag.name);
-        typed.find(|name| self.command.get_arguments().flat_map(names).any(|known| known == name))
+        self.rewritten.push("--".into());
+        self.rewritten.extend(arguments);
+        Ok(())
+    }
+
+    /// Refuses what looks like one of the command's flags after its first argument, where it would count as an argument.
+    fn refuse_late_flags(&self, later: &[OsString]) -> Result<(), Misuse> {
+        // The rest is a different program's command line.
+        let own_count = match self.command.get_name() {
+            "envoy" | "exec" | "watch" => 0,
+            "lock" => 1,
+            _ => later.len(),
+        };
+        let mut flags = later.iter().take(own_count).filter_map(|argument| flag(argument).ok()?);
+        match flags.find(|flag| self.nearest_flag(&flag.name).is_some()) {
+            Some(Flag { name, .. }) => Err(Misuse::RuleError(format!(
+                "-{name} comes too late: flags go before the arguments. If it is an argument, put -- before the first one"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    fn nearest_flag(&self, name: &str) -> Option<&'a str> {
+        nearest(name, self.command.get_arguments().flat_map(names))
     }
 
     fn unknown(&self, name: &str) -> Misuse {
-        let near = nearest_of(name, self.command.get_arguments().flat_map(names));
-        let suggestion = near.map(|known| format!("; did you mean -{known}?")).unwrap_or_default();
+        let suggestion = self.nearest_flag(name).map(|known| format!("; did you mean -{known}?")).unwrap_or_default();
         Misuse::RuleError(format!("flag provided but not defined: -{name}{suggestion}"))
     }
 }
@@ -279,6 +300,10 @@ pub(super) fn misuse(error: &clap::Error) -> Misuse {
     };
     let flag = context(ContextKind::InvalidArg).split([' ', '=']).next().unwrap_or_default().trim_start_matches('-');
     let value = context(ContextKind::InvalidValue);
-    let reason = std::error::Error::source(error).map_or_else(|| error.kind().to_string(), ToString::to_string);
+    let reason = match (std::error::Error::source(error), error.get(ContextKind::ValidValue)) {
+        (Some(source), _) => source.to_string(),
+        (None, Some(ContextValue::Strings(valid))) => format!("it must be one of {}", valid.join(", ")),
+        (None, _) => error.kind().to_string(),
+    };
     Misuse::RuleError(format!("invalid value {value:?} for flag -{flag}: {reason}"))
 }

@@ -45,6 +45,9 @@ pub(crate) struct HistorySetFlags {
     /// Keep nothing about the keys with this prefix, and purge it; may be repeated.
     #[arg(long, value_name = "PREFIX")]
     pub(crate) exclude: Vec<String>,
+    /// Confirm that -exclude=/ is meant, which is all keys.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) all: Option<bool>,
     /// Record an excluded prefix again; may be repeated.
     #[arg(long, value_name = "PREFIX")]
     pub(crate) include: Vec<String>,
@@ -54,9 +57,12 @@ pub(crate) struct HistorySetFlags {
 
 #[derive(Debug, Args)]
 pub(crate) struct PurgeFlags {
+    /// Forget the changes to all keys.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) all: Option<bool>,
     #[command(flatten)]
     pub(crate) http: HttpFlags,
-    /// The prefix; / for all keys.
+    /// The prefix.
     #[arg(value_name = "PREFIX")]
     pub(crate) arguments: Vec<OsString>,
 }

@@ -73,20 +73,20 @@ pub(crate) struct AuthMethodReadFlags {
 #[derive(Debug, Args)]
 pub(crate) struct AuthMethodFlags {
     /// A name for people to read.
-    #[arg(long, default_value = "", hide_default_value = true, value_name = "NAME")]
-    pub(crate) display_name: String,
+    #[arg(long, value_name = "NAME")]
+    pub(crate) display_name: Option<String>,
     /// For people to read.
-    #[arg(long, default_value = "", hide_default_value = true, value_name = "TEXT")]
-    pub(crate) description: String,
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) description: Option<String>,
     /// How long its tokens are valid; default for ever.
     #[arg(long, value_parser = go_duration, value_name = "DURATION")]
     pub(crate) max_token_ttl: Option<GoDuration>,
     /// local, or global for tokens that are valid in all datacenters; default local.
-    #[arg(long, default_value = "", hide_default_value = true, value_name = "LOCALITY")]
-    pub(crate) token_locality: String,
+    #[arg(long, value_name = "LOCALITY")]
+    pub(crate) token_locality: Option<String>,
     /// A template for the names of its tokens, such as `${auth_method_name}-${value.user}`.
-    #[arg(long, default_value = "", hide_default_value = true, value_name = "TEMPLATE")]
-    pub(crate) token_name_format: String,
+    #[arg(long, value_name = "TEMPLATE")]
+    pub(crate) token_name_format: Option<String>,
     /// All its settings: JSON, @FILE, or - for standard input.
     #[arg(long, default_value = "", hide_default_value = true, value_name = "JSON")]
     pub(crate) config: String,
@@ -145,8 +145,8 @@ pub(crate) struct BindingRuleReadFlags {
 #[derive(Debug, Args)]
 pub(crate) struct BindingRuleFlags {
     /// For people to read.
-    #[arg(long, default_value = "", hide_default_value = true, value_name = "TEXT")]
-    pub(crate) description: String,
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) description: Option<String>,
     /// Whom it applies to, as a filter over the verified identity; default all.
     #[arg(long, value_name = "FILTER")]
     pub(crate) selector: Option<String>,
@@ -154,8 +154,8 @@ pub(crate) struct BindingRuleFlags {
     #[arg(long, value_name = "TYPE")]
     pub(crate) bind_type: Option<String>,
     /// The name of what is granted. It may contain fields of the identity, such as ${value.team}.
-    #[arg(long, default_value = "", hide_default_value = true, value_name = "NAME")]
-    pub(crate) bind_name: String,
+    #[arg(long, value_name = "NAME")]
+    pub(crate) bind_name: Option<String>,
     /// The variable of a templated policy: name=VALUE.
     #[arg(long, value_parser = key_value, value_name = "KEY=VALUE")]
     pub(crate) bind_vars: Vec<(String, String)>,
@@ -176,6 +176,9 @@ pub(crate) struct BindingRuleCreateFlags {
 
 #[derive(Debug, Args)]
 pub(crate) struct BindingRuleUpdateFlags {
+    /// With the value selector: remove the selector, so that the rule applies to all.
+    #[arg(long, value_name = "FIELD", value_parser = ["selector"], hide_possible_values = true)]
+    pub(crate) clear: Option<String>,
     /// Empty all that you don't name.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) no_merge: Option<bool>,

@@ -2,7 +2,7 @@
 //!
 //! The grammar is that of Go's flags, which scripts for Consul are written in: `-flag value`, `-flag=value`, `--flag`,
 //! `-switch`, `-switch=false`; flags come before arguments; if a flag is repeated, the last one wins. [`go_style`] rewrites it
-//! to what clap parses, which has the definitions and prints the help.
+//! to what clap parses, which has the definitions and prints the help. [`rules`] refuses the flags that would have no effect.
 
 mod acl;
 mod agent;
@@ -26,6 +26,7 @@ mod migrate;
 mod operator;
 mod proxy;
 mod redirect;
+mod rules;
 mod snapshot_agent;
 mod tls;
 mod values;
@@ -288,15 +289,16 @@ pub(crate) enum KvCommand {
     #[command(override_usage = "quorate kv put [OPTIONS] KEY [DATA]")]
     Put(KvPutFlags),
     /// Deletes a key, or all keys under a prefix.
-    #[command(
-        after_help = "With -recurse and an empty or missing prefix, it deletes every key. `kv undo` takes a deletion back.\n\n\
-        Example: quorate kv delete -recurse config/"
-    )]
+    #[command(after_help = "`kv undo` takes a deletion back.\n\n\
+        Examples: quorate kv delete -recurse -dry-run config/\n          quorate kv delete -recurse config/")]
     #[command(override_usage = "quorate kv delete [OPTIONS] KEY_OR_PREFIX")]
     Delete(KvDeleteFlags),
     /// Prints the keys under a prefix as JSON, for `kv import`.
-    #[command(after_help = "Examples: quorate kv export config/ >config.json\n          \
-        quorate kv export -snapshot=backup.snap config/ | quorate kv import -")]
+    #[command(
+        after_help = "It fails if ACLs hide some of the keys. Without a token, it can rule that out only if it may write them all.\n\n\
+        Examples: quorate kv export config/ >config.json\n          \
+        quorate kv export -snapshot=backup.snap config/ | quorate kv import -"
+    )]
     #[command(override_usage = "quorate kv export [OPTIONS] [PREFIX]")]
     Export(KvExportFlags),
     /// Writes the keys of a `kv export`. DATA is the JSON itself, @FILE, or - for standard input.
@@ -354,10 +356,10 @@ pub(crate) struct HttpFlags {
     /// Set by commands for which the environment's token is the wrong one.
     #[arg(skip)]
     pub(crate) ignores_token_variables: bool,
-    /// The datacenter to query; default the agent's.
+    /// The datacenter to query; default the agent's. A command that acts on the agent itself takes no other.
     #[arg(long)]
     pub(crate) datacenter: Option<String>,
-    /// Allow any server to answer, possibly with old data.
+    /// Allow any server to answer, possibly with old data. Only for commands that read from the servers.
     #[arg(long, value_parser = go_bool, value_name = "BOOL", hide_possible_values = true)]
     pub(crate) stale: Option<bool>,
     #[command(flatten)]
@@ -418,7 +420,7 @@ pub(crate) struct KvGetFlags {
     /// Print only the names of the keys under the prefix.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) keys: Option<bool>,
-    /// Print all keys under the prefix.
+    /// Print all keys under the prefix. With -keys: their whole names.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) recurse: Option<bool>,
     /// With -keys: list names only up to the first separator after the prefix.
@@ -463,12 +465,18 @@ pub(crate) struct KvPutFlags {
 
 #[derive(Debug, Args)]
 pub(crate) struct KvDeleteFlags {
+    /// Delete every key. An empty prefix is refused without this.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) all: Option<bool>,
     /// Delete only if the key is still at -modify-index.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) cas: Option<bool>,
+    /// Print the keys that would be deleted, and change nothing.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) dry_run: Option<bool>,
     /// The index for -cas.
-    #[arg(long, default_value = "0", value_parser = go_uint, value_name = "INDEX")]
-    pub(crate) modify_index: u64,
+    #[arg(long, value_parser = go_uint, value_name = "INDEX")]
+    pub(crate) modify_index: Option<u64>,
     /// Delete all keys under the prefix.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) recurse: Option<bool>,
@@ -484,8 +492,11 @@ pub(crate) struct KvExportFlags {
     /// Read the past: at an index, at a time such as 2027-01-04T03:00:00Z, or this long ago, such as 15m.
     #[arg(long, value_name = "MOMENT")]
     pub(crate) as_of: Option<String>,
+    /// Print the keys that the token may read, even if ACLs hide others.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) partial: Option<bool>,
     /// Read this snapshot instead of the cluster. That needs no agent.
-    #[arg(long, value_name = "FILE", conflicts_with = "as_of")]
+    #[arg(long, value_name = "FILE")]
     pub(crate) snapshot: Option<std::path::PathBuf>,
     #[command(flatten)]
     pub(crate) agent: AgentFlags,
@@ -564,20 +575,10 @@ pub(crate) fn program(path: Option<&OsStr>) -> &'static str {
 
 /// Reads a command line, without the program's name.
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Misuse> {
-    parse_and_warn(arguments, |_| {})
-}
-
-/// Reads a command line, and reports what is valid but probably not meant.
-pub(crate) fn parse_and_warn(
-    arguments: impl IntoIterator<Item = OsString>,
-    warn: impl FnOnce(String),
-) -> Result<Command, Misuse> {
     let root = tree();
-    let Rewritten { arguments, late_flag } = go_style::rewrite(&root, arguments)?;
-    if let Some(name) = late_flag {
-        warn(format!("Warning: -{name} counts as an argument here, because flags must come before the arguments."));
-    }
+    let Rewritten { arguments, command, typed } = go_style::rewrite(&root, arguments)?;
     let matches = root.try_get_matches_from(arguments).map_err(|error| go_style::misuse(&error))?;
+    rules::check(&command, &typed).map_err(|violation| Misuse::RuleError(violation.to_string()))?;
     Root::from_arg_matches(&matches).map(|root| root.command).map_err(|error| go_style::misuse(&error))
 }
 

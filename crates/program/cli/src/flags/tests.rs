@@ -39,22 +39,25 @@ fn all_ways_to_write_a_flag_mean_the_same() {
     ] {
         assert_eq!(put(text).cas, cas, "{text}");
     }
-    assert_eq!((put("-flags=010 k").flags, put("-modify-index 0x_ff k").modify_index), (8, 255));
+    assert_eq!((put("-flags=010 k").flags, put("-cas -modify-index 0x_ff k").modify_index), (8, 255));
     assert_eq!(put("-session= k").session, "");
-    assert_eq!(put("-session=a=b k").session, "a=b");
+    assert_eq!(put("-acquire -session=a=b k").session, "a=b");
 }
 
 #[test]
 fn the_first_argument_ends_the_flags() {
     let arguments = |text| put(text).arguments.into_iter().map(|word| word.into_string().unwrap()).collect::<Vec<_>>();
-    assert_eq!(arguments("k -cas"), ["k", "-cas"]);
+    assert_eq!(arguments("k -1"), ["k", "-1"]);
+    assert_eq!(arguments("-- k -cas"), ["k", "-cas"]);
     assert_eq!(arguments("k -"), ["k", "-"]);
     assert_eq!(arguments("k --"), ["k", "--"]);
     assert_eq!(arguments("-- -k v"), ["-k", "v"]);
     assert_eq!(arguments("-"), ["-"]);
-    assert_eq!(put("k -cas").cas, None);
-    // A command that takes no arguments ignores them, as in Consul.
-    assert!(line("operator raft list-peers extra -nope").is_ok());
+    for text in ["kv put k -cas", "kv put k -cass", "lock p -n=2 job", "intention create web -deny"] {
+        assert!(error(text).contains(" comes too late: "), "{text}");
+    }
+    assert!(line("lock p job -n=2").is_ok());
+    assert_eq!(error("operator raft list-peers extra -nope"), "Too many arguments (expected 0, got 2)");
 }
 
 #[test]
@@ -96,7 +99,7 @@ fn help_shows_the_flags_and_an_example() {
         let Err(Misuse::NoCommand { code, .. }) = line(text) else { panic!("{text}") };
         assert_eq!(code.code, expected, "{text}");
     }
-    for text in ["version", "-v", "--version", "-version", "version x"] {
+    for text in ["version", "-v", "--version", "-version"] {
         assert!(matches!(line(text), Ok(Command::Version(_))), "{text}");
     }
 }

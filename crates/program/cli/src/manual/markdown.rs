@@ -63,6 +63,8 @@ fn the_book_has_these_pages_and_no_others() {
 #[test]
 fn every_command_is_described_and_has_examples_that_parse() {
     let root = flags::tree();
+    // What a shell passes as one word: a quotation, or the output of a command.
+    let one_word = regex::Regex::new(r"'[^']*'|\$\([^)]*\)").unwrap();
     let mut commands: Vec<&Command> = root.get_subcommands().collect();
     while let Some(command) = commands.pop() {
         commands.extend(command.get_subcommands());
@@ -75,7 +77,9 @@ fn every_command_is_described_and_has_examples_that_parse() {
         assert!(!examples.is_empty(), "{name} has no example");
         for example in examples {
             let (_, rest) = example.split_once(name).unwrap_or_else(|| panic!("{example} is not about {name}"));
-            let words = name.split(' ').skip(1).chain(rest.split_whitespace());
+            let rest = one_word.replace_all(rest, "word");
+            let words =
+                name.split(' ').skip(1).chain(rest.split_whitespace().take_while(|word| !word.starts_with(['>', '|'])));
             let parsed = flags::parse(words.map(OsString::from));
             assert!(parsed.is_ok(), "{example}: {:?}", parsed.err());
         }

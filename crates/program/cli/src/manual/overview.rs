@@ -7,7 +7,8 @@ use super::{Block, Page, exit_codes, sentence};
 use crate::exit;
 
 const SYNTAX: &str = "Flags come after the command and before its arguments. `-flag=value`, `-flag value` and \
-    `--flag=value` mean the same. A flag without a value is a switch, and `-switch=false` turns it off. A duration is a \
+    `--flag=value` mean the same. A flag without a value is a switch, and `-switch=false` turns it off. A flag or an argument \
+    that would have no effect is refused. A duration is a \
     number with a unit, such as `500ms`, `30s` or `1h30m`. `-help` prints a command's flags, and \
     `quorate completion` a script that completes them in your shell.";
 

@@ -40,12 +40,18 @@ async fn read(flags: BindingRuleReadFlags) -> Result<(), Failure> {
 
 async fn update(flags: BindingRuleUpdateFlags) -> Result<(), Failure> {
     require(&flags.which.id, "Cannot update a binding rule without specifying the -id parameter")?;
+    if let Some(selector) = &flags.rule.selector {
+        require(selector.trim(), "-selector is empty. To make the rule apply to all, use -clear=selector")?;
+    }
     let printer = Printer::new(&flags.rule.show)?;
     let routes = Routes::of(&flags.which.agent).await?;
     let id = routes.id(&BINDING_RULE, &flags.which.id).await?;
     let mut old = with_id(&routes, &id, "Error when retrieving current binding rule").await?;
     if flags.no_merge == Some(true) {
         old = blank(old.id, old.auth_method);
+    }
+    if flags.clear.is_some() {
+        old.selector.clear();
     }
     let updated = routes.put(&format!("acl/binding-rule/{id}"), &merged(old, &flags.rule)?).await;
     printer.one::<BindingRule>(&updated.map_err(Failure::of(&format!("Error updating binding rule {id:?}")))?)

@@ -7,7 +7,7 @@ use super::legacy;
 use super::routes::{POLICY, Routes};
 use super::show::{Page, Printer, Show};
 use crate::command::output::{Failure, load_text, require};
-use crate::flags::{NamedFlags, NamedReadFlags, PolicyCommand, PolicyCreateFlags, PolicyUpdateFlags};
+use crate::flags::{NamedFlags, NamedReadFlags, PolicyCommand, PolicyCreateFlags, PolicyField, PolicyUpdateFlags};
 
 const NO_ID_OR_NAME: &str = "Must specify either the -id or -name parameters";
 
@@ -39,7 +39,9 @@ async fn create(flags: PolicyCreateFlags) -> Result<(), Failure> {
 async fn new_rules(flags: &PolicyCreateFlags) -> Result<String, String> {
     let rules = flags.policy.rules.as_deref().unwrap_or_default();
     if flags.from_token.is_empty() {
-        return load_text(rules);
+        let loaded = load_text(rules)?;
+        let has_failed_source = loaded.trim().is_empty() && !rules.is_empty();
+        return if has_failed_source { Err("The rules are empty".to_owned()) } else { Ok(loaded) };
     }
     if !rules.is_empty() {
         return Err("Cannot specify both -rules and -from-token".to_owned());
@@ -72,11 +74,21 @@ async fn update(flags: PolicyUpdateFlags) -> Result<(), Failure> {
     let routes = Routes::of(&given.agent).await?;
     let id = id_of(&routes, &flags.id, given.name.as_deref().unwrap_or_default()).await?;
     let rules = given.rules.as_deref().map(load_text).transpose().map_err(Failure::of("Error loading data source"))?;
+    if let Some(rules) = &rules {
+        // An unset variable or a failed pipe would also take away the rules that deny.
+        require(rules.trim(), "The rules are empty. To remove all rules, use -clear=rules")?;
+    }
     let route = format!("acl/policy/{id}");
-    let old = match flags.no_merge {
+    let mut old = match flags.no_merge {
         Some(true) => Policy::default(),
         _ => routes.get(&route, &[]).await.map_err(Failure::of(&format!("Error reading policy {id:?}")))?,
     };
+    for field in flags.clear {
+        match field {
+            PolicyField::Rules => old.rules.clear(),
+            PolicyField::Datacenters => old.datacenters.clear(),
+        }
+    }
     let policy = Policy {
         id: id.clone(),
         name: given.name.unwrap_or(old.name),

@@ -6,7 +6,7 @@ use super::grants::{self, Grants, merge};
 use super::routes::{ROLE, Routes};
 use super::show::{Page, Printer, Show};
 use crate::command::output::{Failure, replace_if_given, require};
-use crate::flags::{NamedFlags, NamedReadFlags, RoleCommand, RoleFlags, RoleUpdateFlags};
+use crate::flags::{GrantList, NamedFlags, NamedReadFlags, RoleCommand, RoleFlags, RoleUpdateFlags};
 
 const NO_GRANTS: &str = "Cannot create a role without specifying -policy-name, -policy-id, -service-identity, or \
     -node-identity at least once";
@@ -22,7 +22,7 @@ pub(super) async fn run(command: RoleCommand) -> Result<(), Failure> {
 }
 
 async fn create(flags: RoleFlags) -> Result<(), Failure> {
-    require(&flags.name, "Missing require '-name' flag")?;
+    require(flags.name.as_deref().unwrap_or_default(), "Missing require '-name' flag")?;
     let printer = Printer::new(&flags.show)?;
     let routes = Routes::of(&flags.agent).await?;
     let grants = Grants::of(&flags.grants, &routes).await?;
@@ -62,6 +62,15 @@ async fn update(flags: RoleUpdateFlags) -> Result<(), Failure> {
         old = Role { id: old.id, ..Role::default() };
     } else if !flags.role.grants.templated_policy_file.is_empty() {
         old.templated_policies.clear();
+    }
+    for list in flags.clear {
+        match list {
+            GrantList::Policies => old.policies.clear(),
+            GrantList::ServiceIdentities => old.service_identities.clear(),
+            GrantList::NodeIdentities => old.node_identities.clear(),
+            GrantList::TemplatedPolicies => old.templated_policies.clear(),
+            GrantList::Roles => return Err(Failure::new("Cannot clear roles: a role has none")),
+        }
     }
     let updated = routes.put(&route, &merged(old, flags.role, grants)).await;
     printer.one::<Role>(&updated.map_err(Failure::of(&format!("Error updating role {id:?}")))?)

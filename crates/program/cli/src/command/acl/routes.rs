@@ -10,6 +10,9 @@ use crate::flags::{AgentFlags, HttpFlags};
 /// The length of a UUID. Anything else is taken for a prefix.
 const ID_LENGTH: usize = 36;
 
+/// The token of requests that have none.
+pub(in crate::command) const ANONYMOUS_ACCESSOR: &str = "00000000-0000-0000-0000-000000000002";
+
 /// A kind of entry that has ids.
 pub(super) struct Kind {
     /// What messages call it.
@@ -22,12 +25,8 @@ pub(super) struct Kind {
     built_in: &'static [(&'static str, &'static str)],
 }
 
-pub(super) const TOKEN: Kind = Kind {
-    noun: "token",
-    short_noun: "token",
-    list: "acl/tokens",
-    built_in: &[("anonymous", "00000000-0000-0000-0000-000000000002")],
-};
+pub(super) const TOKEN: Kind =
+    Kind { noun: "token", short_noun: "token", list: "acl/tokens", built_in: &[("anonymous", ANONYMOUS_ACCESSOR)] };
 pub(super) const POLICY: Kind = Kind {
     noun: "policy",
     short_noun: "policy",
@@ -63,6 +62,11 @@ impl Routes {
     /// The routes of the agent that the flags name, for commands that have no tenant flags.
     pub(super) async fn at(flags: &HttpFlags) -> Result<Self, Failure> {
         Ok(Self { client: flags.client().await?, query: flags.query() })
+    }
+
+    /// Those of the agent itself, for a command that acts on it.
+    pub(super) async fn local(flags: &HttpFlags) -> Result<Self, Failure> {
+        Ok(Self { client: flags.local_client().await?, query: flags.query() })
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, route: &str, parameters: &[(&str, &str)]) -> Result<T, String> {

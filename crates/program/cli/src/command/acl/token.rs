@@ -9,7 +9,8 @@ use super::show::Printer;
 use super::token_text::{Listed, Named};
 use crate::command::output::{Failure, replace_if_given, require};
 use crate::flags::{
-    AppendFlags, TokenCloneFlags, TokenCommand, TokenCreateFlags, TokenDeleteFlags, TokenReadFlags, TokenUpdateFlags,
+    AppendFlags, GrantList, TokenCloneFlags, TokenCommand, TokenCreateFlags, TokenDeleteFlags, TokenReadFlags,
+    TokenUpdateFlags,
 };
 
 const NO_ID: &str = "Must specify the -id parameter";
@@ -93,34 +94,51 @@ async fn update(flags: TokenUpdateFlags) -> Result<(), Failure> {
         require(&std::mem::take(&mut token.rules), "Can't use -upgrade-legacy on a non-legacy token")?;
     }
     replace_if_given(&mut token.description, &flags.description);
-    regrant(token, &flags, &routes).await?;
+    let names_list = regrant(token, &flags, &routes).await?;
+    // In Consul 1.13, this revokes everything. A script that expects that must not seem to succeed.
+    if !names_list && flags.description.is_none() && flags.upgrade_legacy != Some(true) {
+        return Err(Failure::new("No flag names a change. To take everything from the token, use -no-merge"));
+    }
     let updated = routes.put(&route, &named).await;
     printer.one::<Named<Token>>(&updated.map_err(Failure::of(&format!("Failed to update token {id}")))?)
 }
 
-/// In Consul 1.13, an update drops each list that it does not merge. In the releases that have the `-append` flags, a
-/// list stays unless it is given. So the flags that are used decide which of the two is meant.
-async fn regrant(token: &mut Token, flags: &TokenUpdateFlags, routes: &Routes) -> Result<(), Failure> {
+/// Changes the lists that the flags name, and returns whether they name any.
+async fn regrant(token: &mut Token, flags: &TokenUpdateFlags, routes: &Routes) -> Result<bool, Failure> {
     let given = Grants::of(&flags.grants, routes).await?;
     let roles = grants::links(routes, &ROLE, &flags.roles.role_name, &flags.roles.role_id).await?;
     let (appended, appended_roles) = appended(&flags.append, routes).await?;
-    // A file counts even if it has no templates.
-    let replaces_templates = !flags.grants.templated_policy_file.is_empty();
-    let has_file = replaces_templates || !flags.append.append_templated_policy_file.is_empty();
-    let is_newer = has_file || !appended.is_empty() || !appended_roles.is_empty() || !given.templates.is_empty();
-    let kept = |merge: Option<bool>| match merge {
+    let kept = |list, merge| match merge {
         Some(true) => Kept::Always,
-        _ if is_newer => Kept::UnlessGiven,
-        _ => Kept::Never,
+        Some(false) => Kept::Never,
+        None if flags.no_merge == Some(true) || flags.clear.contains(&list) => Kept::Never,
+        // `-templated-policy` adds one.
+        None if list == GrantList::TemplatedPolicies => Kept::Always,
+        None => Kept::UnlessGiven,
     };
-    kept(flags.merge_policies).apply(&mut token.policies, given.policies, appended.policies);
-    kept(flags.merge_roles).apply(&mut token.roles, roles, appended_roles);
-    kept(flags.merge_service_identities).apply(&mut token.service_identities, given.services, appended.services);
-    kept(flags.merge_node_identities).apply(&mut token.node_identities, given.nodes, appended.nodes);
-    // `-templated-policy` adds one; only a file replaces them.
-    let templates = if replaces_templates { Kept::Never } else { Kept::Always };
-    templates.apply(&mut token.templated_policies, given.templates, appended.templates);
-    Ok(())
+    // A file replaces the templated policies, even if it has none.
+    let merge_templates = (!flags.grants.templated_policy_file.is_empty()).then_some(false);
+    let named = [
+        kept(GrantList::Policies, flags.merge_policies).apply(&mut token.policies, given.policies, appended.policies),
+        kept(GrantList::Roles, flags.merge_roles).apply(&mut token.roles, roles, appended_roles),
+        kept(GrantList::ServiceIdentities, flags.merge_service_identities).apply(
+            &mut token.service_identities,
+            given.services,
+            appended.services,
+        ),
+        kept(GrantList::NodeIdentities, flags.merge_node_identities).apply(
+            &mut token.node_identities,
+            given.nodes,
+            appended.nodes,
+        ),
+        kept(GrantList::TemplatedPolicies, merge_templates).apply(
+            &mut token.templated_policies,
+            given.templates,
+            appended.templates,
+        ),
+        !flags.append.append_templated_policy_file.is_empty(),
+    ];
+    Ok(named.contains(&true))
 }
 
 /// What the `-append` flags add, and the roles among it.
@@ -143,13 +161,16 @@ enum Kept {
 }
 
 impl Kept {
-    fn apply<T: Grant>(self, list: &mut Vec<T>, given: Vec<T>, appended: Vec<T>) {
+    /// Returns whether the update names this list.
+    fn apply<T: Grant>(self, list: &mut Vec<T>, given: Vec<T>, appended: Vec<T>) -> bool {
+        let is_named = self == Self::Never || !given.is_empty() || !appended.is_empty();
         if self == Self::Always || (self == Self::UnlessGiven && given.is_empty()) {
             merge(list, given);
         } else {
             *list = given;
         }
         merge(list, appended);
+        is_named
     }
 }
 

@@ -207,7 +207,7 @@ mod tests {
     }
 
     fn registration(line: &str) -> Result<Value, String> {
-        gateway(line)?.registration("id")
+        gateway(&format!("-register {line}"))?.registration("id")
     }
 
     #[test]
@@ -258,7 +258,7 @@ mod tests {
     #[test]
     fn errors_name_the_flag() {
         for (line, words) in [
-            ("-register", "can only be used for gateways"),
+            ("-bootstrap", "can only be used for gateways"),
             ("-gateway=mesh -mesh-gateway", "deprecated"),
             ("-gateway=api", "-gateway=api is not supported"),
             ("-gateway=door", "must be one of"),

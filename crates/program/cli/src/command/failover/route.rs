@@ -5,17 +5,12 @@ use quorate_base::percent::{self, AsciiSet};
 use super::given;
 use crate::flags::{FailoverCommand, FailoverFlags, Verb};
 
+/// How long a downtime or a maintenance lasts by default, as with orchestrator-client.
+const DURATION: &str = "10m";
+
 /// The path and the query of the request, or which flag is missing.
 pub(super) fn fill(command: &FailoverCommand, flags: &FailoverFlags) -> Result<String, String> {
-    // Ignoring one of these would do something else than what was asked for.
-    for name in ["pattern", "force"] {
-        if value(name, flags).is_some() && !command.route.contains(&format!("[{name}]")) {
-            return Err(format!("{} does not take -{name}", command.name));
-        }
-    }
-    if let Some(flag) = ignored_target(command, flags).filter(|_| command.verb == Verb::Post) {
-        return Err(format!("{} does not take -{flag}", command.name));
-    }
+    check_flags(command, flags)?;
     let (path, query) = command.route.split_once('?').unwrap_or((command.route, ""));
     let mut parts = Vec::new();
     let mut parameters = Vec::new();
@@ -29,18 +24,65 @@ pub(super) fn fill(command: &FailoverCommand, flags: &FailoverFlags) -> Result<S
     Ok(format!("{}{separator}{}", parts.join("/"), parameters.join("&")))
 }
 
-/// A flag that names a server or a cluster in vain. `disable-global-recoveries -alias shop` would reach all clusters.
-fn ignored_target(command: &FailoverCommand, flags: &FailoverFlags) -> Option<&'static str> {
-    let has = |names: &[&str]| command.route.split(['{', '}', '[', ']']).any(|part| names.contains(&part));
-    let names_server = has(&["i", "instance", "cluster"]);
-    let targets = [
-        ("destination", &flags.destination, has(&["d"])),
-        ("instance", &flags.instance, names_server),
+/// Refuses a flag that the route has no place for: `disable-global-recoveries -alias shop` would reach all clusters. A
+/// change also refuses an empty one, since it would then choose a server or a cluster by itself.
+fn check_flags(command: &FailoverCommand, flags: &FailoverFlags) -> Result<(), String> {
+    let FailoverFlags {
+        instance,
+        destination,
+        alias,
+        owner,
+        reason,
+        duration,
+        promotion_rule,
+        tag,
+        pool,
+        hostname,
+        query,
+        binlog,
+        seconds,
+        pattern,
+        force,
+        path,
+        command: _,
+        default_port: _,
+        connection: _,
+    } = flags;
+    let force = force.filter(|is_forced| *is_forced).map(|_| "true".to_owned());
+    let named: [(&str, &Option<String>, &[&str]); 3] = [
+        ("destination", destination, &["d"]),
+        ("instance", instance, &["i", "cluster"]),
         // A server's cluster says nothing new.
-        ("alias", &flags.alias, names_server || has(&["alias"])),
+        ("alias", alias, &["i", "instance", "cluster"]),
     ];
-    let is_given = |value: &Option<String>| value.as_ref().is_some_and(|value| !value.is_empty());
-    targets.into_iter().find(|(_, value, is_taken)| is_given(value) && !is_taken).map(|(flag, ..)| flag)
+    let others = [
+        ("owner", owner),
+        ("reason", reason),
+        ("duration", duration),
+        ("promotion-rule", promotion_rule),
+        ("tag", tag),
+        ("pool", pool),
+        ("hostname", hostname),
+        ("query", query),
+        ("binlog", binlog),
+        ("seconds", seconds),
+        ("pattern", pattern),
+        ("force", &force),
+        ("path", path),
+    ];
+    let placeholders = Vec::from_iter(command.route.split(['{', '}', '[', ']']).skip(1).step_by(2));
+    let is_change = matches!(command.verb, Verb::Post | Verb::PostToLeader);
+    for (name, value, synonyms) in named.into_iter().chain(others.map(|(name, value)| (name, value, &[][..]))) {
+        let Some(value) = value else { continue };
+        let is_taken = placeholders.iter().any(|placeholder| *placeholder == name || synonyms.contains(placeholder));
+        if !is_taken && !value.is_empty() {
+            return Err(format!("{} does not take -{name}", command.name));
+        }
+        if is_taken && is_change && value.is_empty() {
+            return Err(format!("-{name} is empty; give it a value, or leave it out"));
+        }
+    }
+    Ok(())
 }
 
 /// A part of a route; `None` if it is left out.
@@ -72,7 +114,7 @@ fn value(name: &str, flags: &FailoverFlags) -> Option<String> {
         "alias" => typed(&flags.alias),
         "owner" => given(flags.owner.as_ref(), "USER").or_else(user_name),
         "reason" => typed(&flags.reason),
-        "duration" => typed(&Some(flags.duration.clone())),
+        "duration" => typed(&flags.duration).or_else(|| Some(DURATION.to_owned())),
         "promotion-rule" => typed(&flags.promotion_rule),
         "tag" => typed(&flags.tag),
         "pool" => typed(&flags.pool),

@@ -42,6 +42,7 @@ pub(in crate::command) async fn operate(command: HistoryCommand) -> Result<(), F
 
 async fn set(flags: HistorySetFlags) -> Result<(), Failure> {
     let failed = "Error changing the history's settings";
+    check_scope(flags.exclude.iter().any(|prefix| prefix == "/"), flags.all)?;
     let prefixes = |all: &[String]| all.iter().map(|it| key_prefix(it)).collect::<Result<Vec<_>, _>>();
     let body = json!({
         "KeepValues": flags.keep_values,
@@ -59,9 +60,9 @@ async fn set(flags: HistorySetFlags) -> Result<(), Failure> {
 }
 
 async fn purge(flags: PurgeFlags) -> Result<(), Failure> {
-    let prefix = text(at_most_one(flags.arguments)?.ok_or_else(|| Failure::new("Error! Missing PREFIX argument"))?)?;
-    let prefix = key_prefix(&prefix)?;
+    let prefix = at_most_one(flags.arguments)?.map(text).transpose()?.unwrap_or_default();
     let prefix = prefix.strip_prefix('/').unwrap_or(&prefix);
+    check_scope(prefix.is_empty(), flags.all)?;
     let path = format!("/v1/history/purge/{prefix}");
     let client = flags.http.client().await?;
     put(&client, &path, &[], Vec::new(), "Error purging the history").await?;
@@ -79,7 +80,15 @@ async fn remind_of_copies(client: &Client, http: &HttpFlags) {
     }
 }
 
-/// What is forgotten can't be brought back, so a shell variable that is not set must not stand for all keys.
+/// What is forgotten can't be brought back, so `"$UNSET/"` must not stand for all keys.
+fn check_scope(is_everything: bool, all: Option<bool>) -> Result<(), Failure> {
+    match (is_everything, all == Some(true)) {
+        (true, false) => Err(Failure::new("Error! The prefix is empty. To forget the changes to all keys, add -all")),
+        (false, true) => Err(Failure::new("Error! -all works only with the prefix /")),
+        _ => Ok(()),
+    }
+}
+
 fn key_prefix(given: &str) -> Result<String, Failure> {
     require(given, "Error! The prefix is empty; for all keys, write /")?;
     Ok(given.to_owned())

@@ -5,6 +5,7 @@ use quorate_api::client::RawAnswer;
 use serde::Deserialize;
 
 use super::{Horizon, seconds};
+use crate::command::hidden;
 use crate::command::output::{Failure, note, print_block, print_raw, table};
 use crate::flags::TimelineFlags;
 
@@ -46,8 +47,10 @@ pub(in crate::command) async fn timeline(flags: TimelineFlags) -> Result<(), Fai
         ("pretty", (flags.format == "json").then(String::new)),
     ];
     let parameters = Vec::from_iter(given.iter().filter_map(|(name, value)| Some((*name, value.as_deref()?))));
-    let answer = flags.http.client().await?.raw_get("/v1/history/timeline", &parameters, &flags.http.query()).await;
+    let client = flags.http.client().await?;
+    let answer = client.raw_get("/v1/history/timeline", &parameters, &flags.http.query()).await;
     let answer = answer.and_then(RawAnswer::success).map_err(Failure::of(failed))?;
+    hidden::warn_if_reported(&client);
     if flags.format == "json" {
         return print_raw(answer.trim_ascii_end());
     }

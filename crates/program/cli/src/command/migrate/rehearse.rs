@@ -11,6 +11,7 @@ use super::compare::Comparison;
 use super::scratch::{self, Scratch};
 use super::servers::{COPY_TIMEOUT, Servers};
 use super::text;
+use crate::command::connect::connect;
 use crate::command::output::{Failure, columns, print, print_block, require};
 use crate::command::progress::Progress;
 use crate::flags::{HttpFlags, RehearseFlags};
@@ -23,7 +24,7 @@ pub(super) async fn rehearse(flags: &RehearseFlags) -> Result<usize, Failure> {
     let missing = "Missing -compare-addr, the HTTP address of one of Consul's servers or of a client agent";
     require(flags.compare_addr.as_deref().unwrap_or_default(), missing)?;
     let servers = Servers::connect(&flags.rest, None).await?;
-    let consul = HttpFlags { http_addr: flags.compare_addr.clone(), ..flags.rest.http.clone() }.client().await?;
+    let consul = connect(&HttpFlags { http_addr: flags.compare_addr.clone(), ..flags.rest.http.clone() }, None).await?;
     let lists = lists(&consul).await?;
     require_same_datacenter(&consul, &servers).await?;
     let scratch = Scratch::connect(flags).await?;

@@ -9,6 +9,7 @@ use serde_json::json;
 use tokio::time::timeout;
 
 use super::servers::{COPY_TIMEOUT, read_json};
+use crate::command::connect::connect;
 use crate::command::output::{Failure, print};
 use crate::flags::{HttpFlags, RehearseFlags};
 
@@ -25,7 +26,7 @@ impl Scratch {
     /// The Consul at `-back-addr`, if that flag is set.
     pub(super) async fn connect(flags: &RehearseFlags) -> Result<Option<Self>, Failure> {
         let Some(address) = flags.back_addr.clone() else { return Ok(None) };
-        let client = HttpFlags { http_addr: Some(address), ..flags.rest.http.clone() }.client().await?;
+        let client = connect(&HttpFlags { http_addr: Some(address), ..flags.rest.http.clone() }, None).await?;
         let read =
             async |path| read_json(&client, path, ANSWER_TIMEOUT).await.map_err(Failure::of("Error asking -back-addr"));
         let agent = read("agent/self").await?;

@@ -17,6 +17,7 @@ use tokio::time::{Instant, timeout};
 
 use super::stop::StopCommand;
 use super::text;
+use crate::command::connect::connect;
 use crate::command::output::{Failure, no_arguments, note, print};
 use crate::flags::{HttpFlags, MigrateFlags};
 
@@ -49,7 +50,7 @@ impl Servers {
         }
         let join = flags.join.map(|address| address.to_string());
         Ok(Self {
-            client: flags.http.client().await?,
+            client: connect(&flags.http, None).await?,
             stop_command,
             join,
             http: flags.http.clone(),
@@ -72,7 +73,7 @@ impl Servers {
     /// The name and the settings of the agent at an address. `None` stands for `-http-addr`.
     async fn settings_at(&self, address: Option<String>) -> Result<(String, Value), Failure> {
         let named = HttpFlags { http_addr: address.or_else(|| self.http.http_addr.clone()), ..self.http.clone() };
-        let client = named.client().await?;
+        let client = connect(&named, None).await?;
         let doing = format!("Warning: can't read the settings at {}", client.address().host_and_port());
         let mut agent = read_json(&client, "agent/self", SETTINGS_TIMEOUT).await.map_err(Failure::of(&doing))?;
         let name = agent["Config"]["NodeName"].as_str().map(str::to_owned);

@@ -7,7 +7,7 @@ use quorate_api::client::{Client, Query, RawAnswer};
 use quorate_config::input;
 use quorate_config::snapshot_agent::{Login, Settings};
 
-use crate::command::connect::{clients, first_that_answers};
+use crate::command::connect::{clients, first_that_answers, own_datacenter};
 use crate::command::session::while_it_lives;
 use crate::flags::HttpFlags;
 
@@ -57,15 +57,13 @@ impl<'a> Connector<'a> {
 
     async fn try_open(&self) -> Result<Connection, String> {
         let mut client = self.client(self.login.map(|_| String::new())).await?;
-        // This needs neither a permission nor a leader, and the agent's own datacenter comes first.
-        let names = client.catalog_datacenters().await.map_err(|error| error.to_string())?;
-        let own = names.first().ok_or("the agent knows no datacenter")?;
-        let datacenter = self.flags.datacenter.as_ref().unwrap_or(own).clone();
+        let own = own_datacenter(&client).await.map_err(|error| error.to_string())?;
+        let datacenter = self.flags.datacenter.as_ref().unwrap_or(&own).clone();
         if let Some(login) = self.login {
             let token = log_in(&client, login).await.map_err(|error| format!("can't log in: {error}"))?;
             client = self.client(Some(token)).await?;
         }
-        let is_remote = !datacenter.eq_ignore_ascii_case(own);
+        let is_remote = !datacenter.eq_ignore_ascii_case(&own);
         Ok(Connection { client, query: self.flags.query(), datacenter, is_remote, is_logged_in: self.login.is_some() })
     }
 
