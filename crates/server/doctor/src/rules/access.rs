@@ -92,7 +92,7 @@ impl<'a> Api<'a> {
                     anonymous,
                     "the anonymous token",
                     "Then leave it only policies that read services and nodes: `quorate acl token update -id=anonymous \
-                     -policy-name=POLICY`.",
+                     -no-merge -policy-name=POLICY`.",
                 );
                 let default = self.granted(
                     default,

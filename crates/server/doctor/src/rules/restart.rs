@@ -56,8 +56,8 @@ fn unsaved_tokens(evidence: &Evidence) -> impl Iterator<Item = Finding> {
         let kinds = list(kinds.iter().map(|kind| reason(kind)));
         let message =
             format!("These tokens of {} were set through the API, and are lost at a restart: {kinds}.", names(&nodes));
-        let remedy = "Put them into `acl.tokens` in the configuration, and run `quorate reload`. With \
-            `acl.enable_token_persistence`, an agent saves the tokens that are set after its next start.";
+        let remedy = "Put them into `acl.tokens` in the configuration, and run `quorate reload`. Without \
+            `acl.enable_token_persistence = false`, an agent saves the tokens that are set after its next start.";
         Finding::new(Code::TokensNotSaved, &nodes, message, remedy)
     })
 }

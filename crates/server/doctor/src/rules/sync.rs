@@ -41,7 +41,7 @@ fn finding(problem: &SyncProblem, nodes: &[&Node]) -> Finding {
             "ACLs deny the writes".to_owned(),
             "The agent's log names each entry that is `blocked by ACLs`. For the node, create a token with `quorate acl \
              token create -node-identity=NODE:DATACENTER`, and run `quorate acl set-agent-token agent TOKEN` there. \
-             Without `acl.enable_token_persistence`, also put it into `acl.tokens.agent`. \
+             If `acl.enable_token_persistence` is false, also put it into `acl.tokens.agent`. \
              For a service or check, register it with a token that may write it.",
         ),
         SyncProblem::Refused => (
