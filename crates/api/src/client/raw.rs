@@ -78,6 +78,21 @@ impl Client {
         self.raw_write(Method::PUT, target(path, parameters, &Query::default()), body).await
     }
 
+    /// Writes to any route, and also returns what the agent says will have no effect.
+    pub async fn raw_put_with_warnings(
+        &self,
+        path: &str,
+        parameters: &[(&str, &str)],
+        body: Vec<u8>,
+    ) -> Result<(RawAnswer, Vec<String>), Error> {
+        let target = target(path, parameters, &Query::default());
+        let body = Some(("application/json", Content::Whole(body.into())));
+        let (_, response) = self.exchange(Method::PUT, target, body, Duration::ZERO).await?;
+        let headers = response.headers().get_all("x-quorate-warning");
+        let warnings = headers.iter().filter_map(|value| value.to_str().ok()).map(str::to_owned).collect();
+        Ok((raw(response), warnings))
+    }
+
     /// Posts to any route.
     pub async fn raw_post(&self, path: &str, body: Vec<u8>) -> Result<RawAnswer, Error> {
         self.raw_write(Method::POST, Target::new("").path(path), body).await

@@ -56,6 +56,8 @@ pub struct Xds {
     pub tls_addresses: Vec<SocketAddr>,
     /// Lists the Envoys that are connected.
     pub envoys: Box<dyn Fn() -> Vec<EnvoyStatus> + Send + Sync>,
+    /// Says whether a gRPC program of a service is connected.
+    pub has_program: Box<dyn Fn(&str) -> bool + Send + Sync>,
 }
 
 /// A reload in progress.

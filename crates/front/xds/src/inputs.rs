@@ -4,15 +4,13 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use quorate_mesh::Tree as _;
+use quorate_mesh::location;
+use quorate_mesh::model::TransparentProxy;
 use quorate_protocol::{ConfigQuery, Instance};
 use quorate_state::{CheckStatus, Node, Reach, Secret, Service, TERMINATING_GATEWAY, VIRTUAL_IP_TAG};
 use serde_json::Value;
 
 use crate::resources::Version;
-
-/// Envoy's weights are from 1 to this.
-const WEIGHT_MAX: i64 = 128;
 
 /// Something that can be read from the cluster, and may change.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -106,7 +104,8 @@ pub(crate) struct Instances {
 pub(crate) struct Endpoint {
     pub(crate) address: SocketAddr,
     pub(crate) status: CheckStatus,
-    pub(crate) weight: i64,
+    /// At least 1.
+    pub(crate) weight: u16,
 }
 
 impl Instances {
@@ -126,20 +125,11 @@ fn endpoint(instance: &Instance, is_remote: bool) -> Option<Endpoint> {
     Some(Endpoint { address: SocketAddr::new(host.parse().ok()?, port), status, weight })
 }
 
-fn location<'a>(node: &'a Node, service: &'a Service, is_remote: bool) -> Option<(&'a str, u16)> {
-    let (host, port) = match service.tagged_addresses.get("wan").filter(|_| is_remote) {
-        Some(wan) => (&wan.address, if wan.port == 0 { service.port } else { wan.port }),
-        None if !service.address.is_empty() => (&service.address, service.port),
-        None => (node.tagged_addresses.get("wan").filter(|_| is_remote).unwrap_or(&node.address), service.port),
-    };
-    Some((host, u16::try_from(port).ok().filter(|port| *port > 0)?))
-}
-
 /// The status and the weight.
-fn health(Instance { service, checks, .. }: &Instance) -> (CheckStatus, i64) {
+fn health(Instance { service, checks, .. }: &Instance) -> (CheckStatus, u16) {
     let status = checks.iter().map(|check| check.status).max().unwrap_or(CheckStatus::Passing);
     let weight = if status == CheckStatus::Warning { service.weights.warning } else { service.weights.passing };
-    (if weight < 1 { CheckStatus::Critical } else { status }, weight.clamp(1, WEIGHT_MAX))
+    (if weight < 1 { CheckStatus::Critical } else { status }, u16::try_from(weight.max(1)).unwrap_or(u16::MAX))
 }
 
 /// An instance whose address is a host name.
@@ -182,7 +172,7 @@ impl Addresses {
             addresses.assigned.extend(tagged(VIRTUAL_IP_TAG));
             addresses.claimed.extend(tagged("virtual"));
             let proxy = || quorate_json::value(instance.proxy.json()).unwrap_or_default();
-            if is_dialed_directly || proxy()["TransparentProxy"].has("DialedDirectly") {
+            if is_dialed_directly || TransparentProxy::from_api(&proxy()["TransparentProxy"]).dialed_directly {
                 addresses
                     .direct
                     .extend(location(node, instance, false).and_then(|(host, _)| host.parse::<IpAddr>().ok()));

@@ -29,7 +29,7 @@ use crate::call::{ARRIVING_BYTES_MAX, Call, Status};
 use crate::follow::Followed;
 use crate::plan::Site;
 use crate::resources::Encoder;
-use crate::streams::{self, Shared};
+use crate::streams::{self, Programs, Shared};
 
 /// How many calls a connection may have.
 const CONNECTION_CALLS_MAX: usize = 256;
@@ -80,6 +80,7 @@ impl Server {
                 encoder: Encoder::default(),
                 envoys: Mutex::default(),
                 revoked: Mutex::default(),
+                programs: Programs::new(),
             },
             host,
             connections: Arc::new(Semaphore::new(connections_max)),
@@ -120,6 +121,11 @@ impl Server {
     /// The Envoys that are connected, and those whose token was revoked.
     pub fn envoys(&self) -> Vec<EnvoyStatus> {
         self.0.shared.statuses()
+    }
+
+    /// Whether a gRPC program of this service is connected.
+    pub fn has_program(&self, service: &str) -> bool {
+        self.0.shared.programs.has(service)
     }
 }
 

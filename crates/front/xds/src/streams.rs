@@ -1,6 +1,7 @@
 //! The two calls of ADS: who may make them, and the loop that keeps each client current.
 
 mod feed;
+mod program;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -16,13 +17,13 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, warn};
 
 use self::feed::Feed;
+pub(crate) use self::program::Programs;
 use crate::call::{Call, Status};
 use crate::delta::{Delta, TooManyNames};
 use crate::follow::{Followed, Token};
 use crate::plan::{self, Registration, Site};
 use crate::resources::{Encoder, Kind};
-use crate::wire::{DeltaRequest, Node, WorldRequest};
-use crate::world::World;
+use crate::wire::{DeltaRequest, Node};
 
 const DELTA: &str = "/envoy.service.discovery.v3.AggregatedDiscoveryService/DeltaAggregatedResources";
 const WORLD: &str = "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources";
@@ -48,6 +49,7 @@ pub(crate) struct Shared {
     pub(crate) envoys: Mutex<BTreeMap<u64, EnvoyStatus>>,
     /// Those that have lost their permission, by id. They run on with what they have.
     pub(crate) revoked: Mutex<BTreeMap<String, EnvoyStatus>>,
+    pub(crate) programs: Programs,
 }
 
 impl Shared {
@@ -72,7 +74,7 @@ type Ended = Result<Infallible, Status>;
 pub(crate) async fn serve(shared: &Shared, call: &mut Call, number: u64) -> Status {
     let Err(status) = match &*call.method {
         DELTA => Box::pin(envoy(shared, call, number)).await,
-        WORLD => Box::pin(program(shared, call)).await,
+        WORLD => Box::pin(program::serve(shared, call, number)).await,
         method => Err(Status::new(Code::Unimplemented, format!("Quorate serves only ADS on this port, not {method}"))),
     };
     status
@@ -282,47 +284,5 @@ impl Envoy<'_> {
 impl Drop for Envoy<'_> {
     fn drop(&mut self) {
         self.shared.envoys.lock().or_abort().remove(&self.number);
-    }
-}
-
-/// A gRPC program. Its bootstrap file can't set a header, so its token may be in its node's metadata.
-async fn program(shared: &Shared, call: &mut Call) -> Ended {
-    let mut first: WorldRequest = call.receive_small().await?;
-    let node = checked(first.node.take())?;
-    let caller = call.caller.clone().or_else(|| Caller::with_token(node.metadata("token")));
-    if node.cluster.is_empty() && shared.node.acl().config().is_some() {
-        return Err(Status::new(Code::PermissionDenied, "node.cluster must name the program's own service"));
-    }
-    if first.names.is_empty() {
-        return Err(Status::new(Code::Unimplemented, "Envoy must use DELTA_GRPC, as quorate connect envoy sets up"));
-    }
-    let token = shared.followed.token(caller);
-    as_service(shared, &token, &node.cluster, serve_program(shared, &token, call, &node.id, first)).await
-}
-
-async fn serve_program(shared: &Shared, token: &Token, call: &mut Call, id: &str, first: WorldRequest) -> Ended {
-    let mut feed = Feed::new(shared, token);
-    let mut world = World::default();
-    world.handle(kind_of(&first.type_url)?, first)?;
-    loop {
-        let services = world.services();
-        if let Some(offers) = feed.offers(
-            |source| plan::program(source, &services),
-            |kind, name| kind == Kind::Cluster && world.has_cluster(name),
-        )? {
-            while let Some(response) = world.poll(offers) {
-                call.send(&response).await?;
-            }
-        }
-        let request: WorldRequest = tokio::select! {
-            request = call.receive() => request?,
-            () = feed.changed() => continue,
-        };
-        if let Some(reason) = world.handle(kind_of(&request.type_url)?, request)? {
-            warn!(program = id, reason, "a gRPC program has rejected a part of its configuration");
-        }
-        if world.services() != services {
-            feed.invalidate();
-        }
     }
 }

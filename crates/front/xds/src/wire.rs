@@ -110,6 +110,8 @@ pub(crate) struct Node {
     metadata: Option<Struct>,
     #[prost(message, optional, tag = "8")]
     build: Option<Build>,
+    #[prost(string, tag = "6")]
+    pub(crate) user_agent: String,
 }
 
 #[derive(Message)]

@@ -90,11 +90,13 @@ fn listen(settings: &Settings, node: &Handle, agent: &Agent, metrics: &Registry)
         open_files::share_of_xds(),
     );
     let listed = server.clone();
+    let asked = server.clone();
     let shown = Xds {
         addresses: addresses(&plain),
         sockets: files.iter().map(|file| file.path().to_owned()).collect(),
         tls_addresses: addresses(&secure),
         envoys: Box::new(move || listed.envoys()),
+        has_program: Box::new(move |service| asked.has_program(service)),
     };
     shown.addresses.iter().chain(&shown.tls_addresses).for_each(|address| info!(%address, "serving gRPC"));
     let usual = if grpc.verifies_everywhere { Demand::WithVerifyIncoming } else { Demand::Never };

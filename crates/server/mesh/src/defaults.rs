@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::context::Context;
 use crate::kinds::{GLOBAL, Kind};
 use crate::lookup::read;
-use crate::model::ServiceDefaults;
+use crate::model::{ServiceDefaults, UpstreamConfig, Upstreams};
 use crate::tree::{self, DEFAULT, Tree, WILDCARD, is_zero};
 
 /// The fields of `service-defaults` that become a proxy's settings.
@@ -145,6 +145,17 @@ fn merge_upstreams(upstreams: &mut [Value], proxy: &Value, defaults: &Value) {
         }
         bytes += upstream.to_string().len();
     }
+}
+
+/// What a service's `UpstreamConfig` says about one of its upstreams.
+pub(crate) fn central_upstream(caller: &ServiceDefaults, name: &str) -> UpstreamConfig {
+    let Some(Upstreams { overrides, defaults }) = &caller.upstreams else { return UpstreamConfig::default() };
+    let specific = overrides.iter().rfind(|it| it.name == name && it.peer.is_empty());
+    let mut merged = Value::Null;
+    for level in specific.into_iter().chain(defaults) {
+        inherit(&mut merged, "Config", &level.to_api());
+    }
+    UpstreamConfig::from_api(&merged["Config"])
 }
 
 /// A transparent proxy reaches services that it doesn't list, so it gets an upstream for each central setting.

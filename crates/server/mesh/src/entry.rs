@@ -10,7 +10,7 @@ use crate::decode::decode;
 use crate::encode::encode;
 use crate::flaw::FieldError;
 use crate::kinds::{GLOBAL, Kind};
-use crate::model::{Destination, Protocol, Resolver, Router, ServiceIntentions, Split, Splitter, Step, View};
+use crate::model::{Destination, Resolver, Router, ServiceIntentions, Split, Splitter, Step, View};
 use crate::repeats;
 use crate::shape::{KIND, Shape};
 use crate::tree::{self, Tree};
@@ -132,11 +132,6 @@ impl std::fmt::Debug for Entry {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(out, "{}/{}", self.kind.word(), self.name())
     }
-}
-
-/// Whether a protocol has requests that can be routed.
-pub fn is_http(protocol: &str) -> bool {
-    Protocol::parse(protocol).is_some_and(Protocol::is_http)
 }
 
 fn fill_each(tree: &mut Value, list: &str, name: &str, default: &str) {

@@ -10,7 +10,6 @@ use serde_json::Value;
 use crate::context::{Context, Error, Need, ensure};
 use crate::entry::{ENTRY_BYTES_MAX, Entry};
 use crate::gateways::stored_entry;
-use crate::graph;
 use crate::intentions::{Editor, IntentionId};
 use crate::kinds::Kind;
 use crate::model::{Intention, ServiceIntentions};
@@ -18,6 +17,7 @@ use crate::permissions::write_need;
 use crate::tree;
 use crate::validate::validate_change;
 use crate::warnings::{of_protocol, warnings};
+use crate::{graph, grpc};
 
 /// A write. Entries and intentions are in the API's JSON.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -152,7 +152,8 @@ fn put(state: &State, context: &Context<'_>, entry: &Entry, cas: Option<Index>) 
     for service in entry.related_services() {
         context.require(Need::new(Resource::Service, Access::Read, &service))?;
     }
-    let warnings = warnings(entry).into_iter().chain(of_protocol(state, entry)).collect();
+    let warnings =
+        warnings(entry).into_iter().chain(of_protocol(state, entry)).chain(grpc::warnings(state, entry)).collect();
     let done = Plan { is_done: true, warnings, ..Plan::default() };
     let body = entry.to_json();
     // As in Consul, this comes before the index is compared. So a check-and-set can be repeated.

@@ -128,6 +128,11 @@ impl ConfigQuery {
         Self::Chain { service: service.into(), options: chain::options(overrides, datacenter) }
     }
 
+    /// The chain that a gRPC program follows. It needs neither `connect` nor a CA.
+    pub fn chain_without_mesh(service: &str) -> Self {
+        Self::Chain { service: service.into(), options: chain::WITHOUT_MESH.into() }
+    }
+
     /// The permissions that must be checked before it is evaluated.
     pub fn needs(&self) -> Vec<Need> {
         let intentions = |name: &str| Need::new(Resource::Intention, Access::Read, name);
@@ -200,6 +205,9 @@ impl ConfigQuery {
 
     /// Whether a server without `connect` refuses it.
     pub fn needs_connect(&self) -> bool {
+        if let Self::Chain { options, .. } = self {
+            return options != chain::WITHOUT_MESH;
+        }
         !matches!(
             self,
             Self::Entry { .. }

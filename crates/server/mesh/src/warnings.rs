@@ -15,7 +15,7 @@ use crate::model::{
 
 /// A warning must fit into a header. So it lists only this many names, and this much of each.
 const NAMES_MAX: usize = 8;
-const NAME_CHARS_MAX: usize = 64;
+pub(crate) const NAME_CHARS_MAX: usize = 64;
 const FLAW_CHARS_MAX: usize = 256;
 
 /// One sentence for each reason why the entry does less than it says.
@@ -99,7 +99,7 @@ fn of_extensions(extensions: &[Extension]) -> Vec<String> {
     Vec::from_iter(is_required.then(|| "an extension is required, so its Envoy sidecars deny all connections".into()))
 }
 
-fn listed(start: &str, names: &[&str]) -> Option<String> {
+pub(crate) fn listed(start: &str, names: &[&str]) -> Option<String> {
     let shown: Vec<_> = names.iter().take(NAMES_MAX).map(|name| format!("{name:.NAME_CHARS_MAX$}")).collect();
     let more = if names.len() > NAMES_MAX { " and more" } else { "" };
     (!names.is_empty()).then(|| format!("{start}: {}{more}", shown.join(", ")))

@@ -54,6 +54,11 @@ pub(super) async fn connected(call: &Call) -> Result<Option<Vec<EnvoyStatus>>, R
     Ok(xds(call).map(|xds| (xds.envoys)().into_iter().filter(is_shown).collect()))
 }
 
+/// Whether a gRPC program of a service that the caller may read is connected.
+pub(super) async fn has_program(call: &Call, service: &str) -> Result<bool, Refused> {
+    Ok(call.permissions().await?.sees_service(service) && xds(call).is_some_and(|xds| (xds.has_program)(service)))
+}
+
 pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     let show = |envoy: EnvoyStatus| {
         json!({

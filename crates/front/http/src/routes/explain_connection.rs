@@ -1,11 +1,14 @@
 //! `/v1/explain/connection`: follows a connection through the mesh, from the source's proxy to the destination's.
 
+mod programs;
+
 use std::collections::BTreeSet;
 
 use quorate_filter::Budget;
+use quorate_mesh::model::{Chain, ChainOverrides, Target};
 use quorate_mesh::{ConfigQuery, HttpRequest, Outcome as Answer, Rules, Tree as _, Verdict, subset_filter};
 use quorate_protocol::{Access, Consistency, FilterText, HealthQuery, Instance, Query, Resource, calls};
-use quorate_state::{CheckStatus, INGRESS_GATEWAY, TERMINATING_GATEWAY, fold};
+use quorate_state::{CheckStatus, INGRESS_GATEWAY, Reach, TERMINATING_GATEWAY, fold};
 use serde_json::{Value, json};
 
 use super::envoys;
@@ -35,11 +38,20 @@ pub(super) async fn explain(call: Call) -> Result<Outcome, Refused> {
     }
     let request = request(&call)?;
     let mut explanation = Explanation { call: &call, source: &source, steps: Vec::new(), proxies: BTreeSet::new() };
-    let datacenter = explanation.upstream(&destination).await?;
-    for service in explanation.targets(&destination, &datacenter).await? {
-        explanation.intentions(&service, request.as_ref()).await?;
+    let has_mesh = explanation.has_mesh().await;
+    let is_program = !has_mesh || envoys::has_program(&call, &source).await?;
+    if is_program {
+        explanation.program(&destination).await?;
     }
-    explanation.envoys().await?;
+    // Some instances of a service may have a proxy, and others not.
+    let is_in_mesh = has_mesh && !explanation.instances(Reach::Mesh, &source, "", "").await?.is_empty();
+    if is_in_mesh || !is_program {
+        let chain = explanation.mesh(&destination, request.as_ref()).await?;
+        // The source may have programs on other nodes.
+        if !is_program && (chain.protocol.is_http2() || !is_in_mesh && chain.protocol.is_http()) {
+            explanation.gaps(&chain).await.into_iter().for_each(|gap| explanation.note(gap));
+        }
+    }
     let steps = explanation.steps;
     let shown = Value::from_iter(steps.iter().map(|(is_problem, text)| json!({"Problem": is_problem, "Text": text})));
     let problems = steps.iter().filter(|(is_problem, _)| *is_problem).count();
@@ -69,10 +81,30 @@ impl Explanation<'_> {
         self.steps.push((true, text));
     }
 
-    async fn instances(&self, service: &str, datacenter: &str, filter: &str) -> Result<Vec<Instance>, Refused> {
-        let filter = FilterText::new(subset_filter(filter).as_bytes());
+    /// Follows the connection from proxy to proxy. Returns the destination's chain.
+    async fn mesh(&mut self, destination: &str, request: Option<&HttpRequest>) -> Result<Chain, Refused> {
+        let datacenter = self.upstream(destination).await?;
+        let query = ConfigQuery::chain(destination, &datacenter, &ChainOverrides::default());
+        let chain = Chain::from_answer(&self.config(query).await?);
+        self.targets(Reach::Mesh, &chain).await;
+        for service in services(&chain) {
+            self.intentions(service, request).await?;
+        }
+        self.envoys().await?;
+        Ok(chain)
+    }
+
+    async fn instances(
+        &self,
+        reach: Reach,
+        service: &str,
+        datacenter: &str,
+        filter: &str,
+    ) -> Result<Vec<Instance>, Refused> {
+        let filter = if reach == Reach::Mesh { &subset_filter(filter) } else { filter };
+        let filter = FilterText::new(filter.as_bytes());
         let query = HealthQuery { service: service.into(), filter, ..Default::default() };
-        let read = calls::read(Query::MeshHealth(Box::new(query)), Consistency::Default);
+        let read = calls::read(Query::health(reach, query), Consistency::Default);
         Ok(self.call.ask_in(datacenter, read).await?.content().health()?.to_vec())
     }
 
@@ -116,7 +148,7 @@ impl Explanation<'_> {
         if self.is_ingress(destination).await? {
             return Ok(String::new());
         }
-        let mut instances = self.instances(source, "", "").await?;
+        let mut instances = self.instances(Reach::Mesh, source, "", "").await?;
         instances.retain(|it| it.service.kind != TERMINATING_GATEWAY);
         self.spelling(source, &instances).await;
         self.add_proxies(&instances);
@@ -139,40 +171,39 @@ impl Explanation<'_> {
         Ok(upstreams.iter().flatten().next().map(|it| it.text("Datacenter").to_owned()).unwrap_or_default())
     }
 
-    /// Looks at the instances that the discovery chain leads to. Returns the names of their services.
-    async fn targets(&mut self, destination: &str, datacenter: &str) -> Result<BTreeSet<String>, Refused> {
-        let options = quorate_mesh::chain_options(b"{}", datacenter).map_err(Refused::bad_request)?;
-        let chain = &self.config(ConfigQuery::Chain { service: destination.into(), options }).await?["Chain"];
-        let mut services = BTreeSet::new();
+    /// Looks at the instances that a discovery chain leads to.
+    async fn targets(&mut self, reach: Reach, chain: &Chain) {
         let mut healthy = BTreeSet::new();
-        for (id, target) in chain["Targets"].pairs().filter(|(_, it)| !it.has("Peer")).take(TARGETS_MAX) {
-            let service = target.text("Service");
-            services.insert(service.to_owned());
-            let worst = if target["Subset"].has("OnlyPassing") { CheckStatus::Passing } else { CheckStatus::Warning };
-            match self.instances(service, target.text("Datacenter"), target["Subset"].text("Filter")).await {
-                Ok(all) => {
-                    self.spelling(service, &all).await;
-                    let count = all.iter().filter(|it| it.checks.iter().all(|check| check.status <= worst)).count();
-                    self.note(format!("{id}: {count} of {} instances in the mesh are healthy.", all.len()));
-                    healthy.extend((count > 0).then_some(id.as_str()));
-                    self.add_proxies(
-                        all.iter().filter(|_| !self.call.server.node.is_remote(target.text("Datacenter"))),
-                    );
+        for Target { id, service, datacenter, subset, .. } in targets(chain) {
+            let mut all = match self.instances(reach, service, datacenter, &subset.filter).await {
+                Ok(all) => all,
+                Err(refused) => {
+                    self.note(format!("{id}: {}", refused.text));
+                    continue;
                 }
-                Err(refused) => self.note(format!("{id}: {}", refused.text)),
+            };
+            let is_remote = self.call.server.node.is_remote(datacenter);
+            let which = if reach == Reach::Mesh {
+                self.spelling(service, &all).await;
+                self.add_proxies(all.iter().filter(|_| !is_remote));
+                "instances in the mesh"
+            } else {
+                self.drop_unaddressable(id, &mut all, is_remote);
+                "instances"
+            };
+            let worst = if subset.only_passing { CheckStatus::Passing } else { CheckStatus::Warning };
+            let count = all.iter().filter(|it| it.checks.iter().all(|check| check.status <= worst)).count();
+            self.note(format!("{id}: {count} of {} {which} are healthy.", all.len()));
+            healthy.extend((count > 0).then_some(id));
+        }
+        if chain.targets.len() > TARGETS_MAX {
+            return self.note(format!("Only the first {TARGETS_MAX} targets were looked at."));
+        }
+        for (resolver, _) in chain.resolvers() {
+            if !chain.targets_of(resolver).iter().any(|target| healthy.contains(&target.id)) {
+                self.problem(format!("Traffic to {} has nowhere to go.", resolver.target));
             }
         }
-        if chain["Targets"].pairs().count() > TARGETS_MAX {
-            self.note(format!("Only the first {TARGETS_MAX} targets were looked at."));
-            return Ok(services);
-        }
-        for resolver in chain["Nodes"].pairs().filter_map(|(_, node)| node.get("Resolver")) {
-            let target = resolver.text("Target");
-            if !resolver["Failover"].texts("Targets").iter().chain([&target]).any(|id| healthy.contains(id)) {
-                self.problem(format!("Traffic to {target} has nowhere to go."));
-            }
-        }
-        Ok(services)
     }
 
     /// The catalog ignores the case of a name, but certificates and gateways don't.
@@ -252,6 +283,15 @@ impl Explanation<'_> {
         }
         Ok(())
     }
+}
+
+/// The targets that are looked at.
+fn targets(chain: &Chain) -> impl Iterator<Item = &Target> {
+    chain.targets.values().filter(|target| target.peer.is_empty()).take(TARGETS_MAX)
+}
+
+fn services(chain: &Chain) -> BTreeSet<&str> {
+    targets(chain).map(|target| &*target.service).collect()
 }
 
 /// Whether a verdict is in the way, and what it says.

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use quorate_mesh::Tree as _;
+use quorate_mesh::model::{Limits, LoadBalancer, PassiveHealthCheck, Protocol};
 use serde_json::{Value, json};
 
-use super::settings::Settings;
 use super::{ads, duration, extension, typed, with};
 
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Each caller builds the ring of each subset, at about 16 bytes an entry. Envoy would allow 128 times as many.
-const RING_SIZE_MAX: u64 = 1 << 16;
+const RING_SIZE_MAX: u32 = 1 << 16;
 /// The limits of a cluster that many callers share. Envoy's default of 1,024 is meant for one.
 const SHARED_LIMIT: u32 = 100_000;
 
@@ -19,22 +19,27 @@ pub(super) fn discovered(name: &str) -> Value {
     json!({"name": name, "type": "EDS", "eds_cluster_config": {"eds_config": ads()}})
 }
 
-/// Such a cluster with the settings of an upstream.
-pub(super) fn of_upstream(name: &str, settings: Settings<'_>, connect_timeout: Option<Duration>) -> Value {
-    let limits = settings.block("limits");
+/// Such a cluster with the settings of an upstream. A timeout of zero means the default.
+pub(super) fn of_upstream(
+    name: &str,
+    limits: Option<&Limits>,
+    check: Option<&PassiveHealthCheck>,
+    connect_timeout: Duration,
+) -> Value {
+    let limits = limits.cloned().unwrap_or_default();
     let limits = [
-        ("max_connections", "max_connections"),
-        ("max_pending_requests", "max_pending_requests"),
-        ("max_requests", "max_concurrent_requests"),
+        ("max_connections", limits.max_connections),
+        ("max_pending_requests", limits.max_pending_requests),
+        ("max_requests", limits.max_concurrent_requests),
     ]
-    .map(|(field, key)| (field, limits.count(key).map(Value::from)));
+    .map(|(field, limit)| (field, limit.map(Value::from)));
     let has_limits = limits.iter().any(|(_, limit)| limit.is_some());
-    let connect_timeout = connect_timeout.filter(|timeout| !timeout.is_zero()).unwrap_or(CONNECT_TIMEOUT);
+    let connect_timeout = if connect_timeout.is_zero() { CONNECT_TIMEOUT } else { connect_timeout };
     let fields = [
         ("alt_stat_name", Some(name.into())),
         ("connect_timeout", Some(duration(connect_timeout))),
         ("circuit_breakers", has_limits.then(|| json!({"thresholds": [with(json!({}), limits)]}))),
-        ("outlier_detection", Some(outlier_detection(settings.block("passive_health_check")))),
+        ("outlier_detection", Some(outlier_detection(&check.cloned().unwrap_or_default()))),
         // Otherwise Envoy would use critical instances when few are healthy.
         ("common_lb_config", Some(json!({"healthy_panic_threshold": {}}))),
     ];
@@ -78,37 +83,39 @@ pub(super) fn original_destination(name: &str) -> Value {
     )
 }
 
-fn outlier_detection(check: Settings<'_>) -> Value {
-    let percent = |key| (key, check.count(key).map(|percent| percent.min(100).into()));
-    let failures = check.positive("consecutive_5xx").or(check.positive("max_failures"));
+fn outlier_detection(check: &PassiveHealthCheck) -> Value {
+    let time = |time: Option<Duration>| time.filter(|it| !it.is_zero()).map(duration);
+    let count = |count: Option<u32>| count.filter(|it| *it > 0).map(Value::from);
+    let percent = |percent: Option<u32>| percent.map(|it| it.min(100).into());
     let fields = [
-        ("interval", check.duration("interval").map(duration)),
-        ("base_ejection_time", check.duration("base_ejection_time").map(duration)),
-        ("consecutive_5xx", failures.map(Value::from)),
-        ("consecutive_gateway_failure", check.positive("consecutive_gateway_failure").map(Value::from)),
-        percent("enforcing_consecutive_5xx"),
-        percent("enforcing_consecutive_gateway_failure"),
-        percent("max_ejection_percent"),
+        ("interval", time(Some(check.interval))),
+        ("base_ejection_time", time(check.base_ejection_time)),
+        ("consecutive_5xx", count(check.consecutive_5xx).or(count(Some(check.max_failures)))),
+        ("consecutive_gateway_failure", count(check.consecutive_gateway_failure)),
+        ("enforcing_consecutive_5xx", percent(check.enforcing_consecutive_5xx)),
+        ("enforcing_consecutive_gateway_failure", percent(check.enforcing_consecutive_gateway_failure)),
+        ("max_ejection_percent", percent(check.max_ejection_percent)),
     ];
     with(json!({}), fields)
 }
 
 /// Applies the `LoadBalancer` of a resolver.
-pub(super) fn balanced(mut cluster: Value, balancer: &Value) -> Value {
-    cluster.fill("lb_policy", balancer.text("Policy").to_ascii_uppercase().into());
+pub(super) fn balanced(mut cluster: Value, balancer: Option<&LoadBalancer>) -> Value {
+    let Some(balancer) = balancer else { return cluster };
+    cluster.fill("lb_policy", balancer.policy.map(|policy| policy.word().to_ascii_uppercase()).into());
+    let sizes = balancer.ring_hash.clone().unwrap_or_default();
     let mut ring = Value::Null;
-    for (field, name) in [("minimum_ring_size", "MinimumRingSize"), ("maximum_ring_size", "MaximumRingSize")] {
-        ring.fill(field, balancer["RingHashConfig"][name].as_u64().map(|size| size.min(RING_SIZE_MAX)).into());
-    }
+    ring.fill("minimum_ring_size", sizes.minimum_ring_size.min(RING_SIZE_MAX).into());
+    ring.fill("maximum_ring_size", sizes.maximum_ring_size.min(RING_SIZE_MAX).into());
     cluster.fill("ring_hash_lb_config", ring);
-    let choices = Settings(&balancer["LeastRequestConfig"]).positive("ChoiceCount");
+    let choices = balancer.least_request.as_ref().map(|it| it.choice_count).filter(|count| *count > 0);
     with(cluster, [("least_request_lb_config", choices.map(|count| json!({"choice_count": count})))])
 }
 
 /// Has a cluster speak HTTP/2 if the protocol needs it.
-pub(super) fn speaking(cluster: Value, protocol: &str) -> Value {
+pub(super) fn speaking(cluster: Value, protocol: Protocol) -> Value {
     let options = || protocol_options(json!({"explicit_http_config": {"http2_protocol_options": {}}}));
-    with(cluster, [("typed_extension_protocol_options", matches!(protocol, "http2" | "grpc").then(options))])
+    with(cluster, [("typed_extension_protocol_options", protocol.is_http2().then(options))])
 }
 
 /// Has a cluster pass each request on in the version of HTTP that it came in.

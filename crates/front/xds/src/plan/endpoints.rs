@@ -1,8 +1,10 @@
 //! The endpoints of a cluster. They change far more often than the rest of a plan, so the plan only says where they are.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use quorate_mesh::{Tree as _, subset_filter};
+use quorate_mesh::model::Target;
+use quorate_mesh::subset_filter;
 use quorate_state::{CheckStatus, Reach};
 use serde_json::{Value, json};
 
@@ -12,6 +14,8 @@ use crate::resources::Version;
 
 /// With this, in percent, one healthy instance in a thousand keeps all traffic from failing over.
 const OVERPROVISIONING: u32 = 100_000;
+/// Envoy's weights are from 1 to this, as with Consul.
+const ENVOY_WEIGHT_MAX: u16 = 128;
 
 pub(crate) struct Assignment {
     pub(crate) cluster: String,
@@ -19,6 +23,17 @@ pub(crate) struct Assignment {
     pub(super) groups: Vec<Group>,
     /// Whether traffic may go on to other clusters, if none has.
     pub(super) has_failover: bool,
+    pub(super) layout: Layout,
+}
+
+/// How the instances of a target are arranged, so that the client heeds their weights.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Layout {
+    Envoy,
+    /// gRPC takes turns within a locality, and weighs only localities. So each weight has a locality.
+    LocalityPerWeight,
+    /// gRPC's ring hash weighs instances itself.
+    OneLocality,
 }
 
 /// The instances of one target.
@@ -35,6 +50,9 @@ pub(super) struct Group {
 /// The instances of a group, and its gateways.
 type Found = (Option<Arc<Data>>, Vec<Arc<Data>>);
 
+/// The endpoints of a group, each with whether it is healthy.
+type Listed<'a> = Vec<(&'a Endpoint, bool)>;
+
 /// An assignment with the instances as they are now.
 pub(crate) struct Endpoints<'a> {
     assignment: &'a Assignment,
@@ -44,15 +62,15 @@ pub(crate) struct Endpoints<'a> {
 }
 
 impl Group {
-    pub(super) fn of(reach: Reach, target: &Value) -> Self {
-        let filter = target["Subset"].text("Filter");
+    pub(super) fn of(reach: Reach, target: &Target) -> Self {
+        let filter = &target.subset.filter;
         let instances = Selection {
             reach,
-            datacenter: target.text("Datacenter").into(),
-            service: target.text("Service").into(),
-            filter: if reach == Reach::Mesh { subset_filter(filter) } else { filter.into() },
+            datacenter: target.datacenter.clone(),
+            service: target.service.clone(),
+            filter: if reach == Reach::Mesh { subset_filter(filter) } else { filter.clone() },
         };
-        Self { only_passing: target["Subset"].has("OnlyPassing"), ..Self::all(Input::Instances(instances)) }
+        Self { only_passing: target.subset.only_passing, ..Self::all(Input::Instances(instances)) }
     }
 
     pub(super) fn all(instances: Input) -> Self {
@@ -77,7 +95,7 @@ impl Group {
 
 impl Assignment {
     pub(super) fn new(cluster: &str, groups: Vec<Group>) -> Self {
-        Self { cluster: cluster.to_owned(), has_failover: groups.len() > 1, groups }
+        Self { cluster: cluster.to_owned(), has_failover: groups.len() > 1, groups, layout: Layout::Envoy }
     }
 
     /// Whether its endpoints may depend on an input.
@@ -144,7 +162,7 @@ impl Endpoints<'_> {
     /// Differs if the [JSON](Self::json) does, and takes no look at each instance.
     pub(crate) fn version(&self) -> Version {
         let mut bytes = self.assignment.cluster.clone().into_bytes();
-        bytes.push(self.assignment.has_failover.into());
+        bytes.push((self.assignment.layout as u8) << 1 | u8::from(self.assignment.has_failover));
         for (group, (own, gateways)) in self.assignment.groups.iter().zip(&self.found) {
             bytes.extend([0, group.only_passing.into(), group.gateways.is_some().into(), own.is_some().into()]);
             bytes.extend(
@@ -155,46 +173,82 @@ impl Endpoints<'_> {
     }
 
     pub(crate) fn json(&self) -> Value {
-        let mut seen = std::collections::BTreeSet::new();
-        let groups =
-            self.assignment.groups.iter().zip(&self.found).enumerate().map(|(priority, (group, (own, gateways)))| {
-                let each = |data| instances(data).into_iter().flat_map(|it| &it.endpoints);
-                let listed: Vec<_> = match group.gateways {
-                    None => own.as_deref().into_iter().flat_map(each).map(|it| (it, group.takes(it))).collect(),
-                    Some(_) => {
-                        let is_up = group.is_up(own.as_deref());
-                        gateways
-                            .iter()
-                            .flat_map(|it| each(it))
-                            .map(|it| (it, is_up && it.status != CheckStatus::Critical))
-                            .collect()
-                    }
-                };
-                // An address may stand only once, even if it is in a subset and in the service that this fails over to.
-                let is_last = priority + 1 == self.found.len();
-                let listed =
-                    listed.into_iter().filter(|(it, is_healthy)| (*is_healthy || is_last) && seen.insert(it.address));
-                json!({
-                    "priority": priority, "locality": {}, "load_balancing_weight": 1,
-                    "lb_endpoints": Value::from_iter(listed.map(|(it, is_healthy)| endpoint(it, is_healthy, priority))),
-                })
-            });
-        let mut json = json!({"cluster_name": self.assignment.cluster, "endpoints": Value::from_iter(groups)});
-        if self.assignment.has_failover {
+        let Assignment { cluster, has_failover, layout, .. } = self.assignment;
+        let mut json = json!({"cluster_name": cluster});
+        if *layout != Layout::Envoy {
+            json["endpoints"] = for_grpc(self.listed(), *layout);
+            return json;
+        }
+        json["endpoints"] = for_envoy(self.listed());
+        if *has_failover {
             json["policy"] = json!({"overprovisioning_factor": OVERPROVISIONING});
         }
         json
     }
+
+    fn listed(&self) -> Vec<Listed<'_>> {
+        let mut seen = BTreeSet::new();
+        let each = |data| instances(data).into_iter().flat_map(|it| &it.endpoints);
+        let mut all = Vec::new();
+        for (group, (own, gateways)) in self.assignment.groups.iter().zip(&self.found) {
+            let mut listed: Listed<'_> = match group.gateways {
+                None => own.as_deref().into_iter().flat_map(each).map(|it| (it, group.takes(it))).collect(),
+                Some(_) => {
+                    let is_up = group.is_up(own.as_deref());
+                    let gateways = gateways.iter().flat_map(|it| each(it));
+                    gateways.map(|it| (it, is_up && it.status != CheckStatus::Critical)).collect()
+                }
+            };
+            // An address may stand only once, even if it is in a subset and in the service that this fails over to.
+            let is_last = all.len() + 1 == self.found.len();
+            listed.retain(|(it, is_healthy)| (*is_healthy || is_last) && seen.insert(it.address));
+            all.push(listed);
+        }
+        all
+    }
 }
 
-fn endpoint(endpoint: &Endpoint, is_healthy: bool, priority: usize) -> Value {
-    let mut json = json!({
+fn for_envoy(groups: Vec<Listed<'_>>) -> Value {
+    let locality = |(priority, listed): (usize, Listed<'_>)| {
+        let endpoints = listed.into_iter().map(|(it, is_healthy)| {
+            let mut json = endpoint(it, is_healthy, it.weight.min(ENVOY_WEIGHT_MAX));
+            if priority > 0 {
+                json["metadata"] = json!({"filter_metadata": {"envoy.transport_socket_match": socket_match(priority)}});
+            }
+            json
+        });
+        json!({"priority": priority, "locality": {}, "load_balancing_weight": 1, "lb_endpoints": Value::from_iter(endpoints)})
+    };
+    groups.into_iter().enumerate().map(locality).collect()
+}
+
+/// Only the healthy instances. gRPC rejects a gap in the priorities, so a group without any gets none.
+fn for_grpc(groups: Vec<Listed<'_>>, layout: Layout) -> Value {
+    let mut localities = Vec::new();
+    let mut priority = 0;
+    for (number, listed) in groups.into_iter().enumerate() {
+        let mut by_weight = BTreeMap::<u16, Vec<Value>>::new();
+        for (it, _) in listed.into_iter().filter(|(_, is_healthy)| *is_healthy) {
+            let weight = if layout == Layout::LocalityPerWeight { it.weight } else { 1 };
+            by_weight.entry(weight).or_default().push(endpoint(it, true, it.weight));
+        }
+        for (weight, endpoints) in &by_weight {
+            localities.push(json!({
+                "priority": priority,
+                "locality": {"zone": format!("target-{number}"), "sub_zone": format!("weight-{weight}")},
+                "load_balancing_weight": usize::from(*weight) * endpoints.len(),
+                "lb_endpoints": endpoints,
+            }));
+        }
+        priority += usize::from(!by_weight.is_empty());
+    }
+    localities.into()
+}
+
+fn endpoint(endpoint: &Endpoint, is_healthy: bool, weight: u16) -> Value {
+    json!({
         "endpoint": {"address": tcp_address(&endpoint.address.ip().to_string(), endpoint.address.port().into())},
         "health_status": if is_healthy { "HEALTHY" } else { "UNHEALTHY" },
-        "load_balancing_weight": endpoint.weight,
-    });
-    if priority > 0 {
-        json["metadata"] = json!({"filter_metadata": {"envoy.transport_socket_match": socket_match(priority)}});
-    }
-    json
+        "load_balancing_weight": weight,
+    })
 }

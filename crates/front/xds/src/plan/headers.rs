@@ -1,6 +1,7 @@
 //! The edits that config entries make to headers. They run in the callers' proxies, so they can't read everything there.
 
 use quorate_mesh::Tree as _;
+use quorate_mesh::model::HeaderEdits;
 use serde_json::{Value, json};
 
 /// Envoy's variables that a value may use. Others, such as `ENVIRONMENT`, could send the caller's secrets to the service.
@@ -36,14 +37,18 @@ const VARIABLES: [&str; 27] = [
 /// Envoy's limit on each list of edits.
 const EDITS_MAX: usize = 1_000;
 
-/// Adds the `RequestHeaders` and `ResponseHeaders` of a definition to a route, a split or a virtual host.
-pub(super) fn with_edits(mut message: Value, definition: &Value) -> Result<Value, String> {
-    for (field, direction) in [("RequestHeaders", "request"), ("ResponseHeaders", "response")] {
-        let edits = &definition[field];
+/// Adds `RequestHeaders` and `ResponseHeaders` to a route, a split or a virtual host.
+pub(super) fn with_edits(
+    mut message: Value,
+    request: Option<&HeaderEdits>,
+    response: Option<&HeaderEdits>,
+) -> Result<Value, String> {
+    for (edits, direction) in [(request, "request"), (response, "response")] {
+        let Some(HeaderEdits { add, set, remove }) = edits else { continue };
         let mut added = Vec::new();
-        for (edit, how) in [("Add", "APPEND_IF_EXISTS_OR_ADD"), ("Set", "OVERWRITE_IF_EXISTS_OR_ADD")] {
-            for (name, value) in edits[edit].pairs() {
-                let header = json!({"key": editable(name)?, "value": format(value.as_str().unwrap_or_default())});
+        for (edit, how) in [(add, "APPEND_IF_EXISTS_OR_ADD"), (set, "OVERWRITE_IF_EXISTS_OR_ADD")] {
+            for (name, value) in edit {
+                let header = json!({"key": editable(name)?, "value": format(value)});
                 added.push(json!({"header": header, "append_action": how}));
             }
         }
@@ -51,7 +56,7 @@ pub(super) fn with_edits(mut message: Value, definition: &Value) -> Result<Value
             return Err(format!("it adds more than {EDITS_MAX} headers"));
         }
         message.fill(&format!("{direction}_headers_to_add"), added.into());
-        let removed = edits.texts("Remove").into_iter().map(editable).collect::<Result<_, _>>()?;
+        let removed = remove.iter().map(|name| editable(name)).collect::<Result<_, _>>()?;
         message.fill(&format!("{direction}_headers_to_remove"), removed);
     }
     Ok(message)
@@ -104,7 +109,7 @@ mod tests {
     #[test]
     fn headers_that_envoy_cannot_edit_are_refused() {
         for edits in [json!({"Set": {"Host": "a"}}), json!({"Add": {":path": "/"}}), json!({"Remove": [""]})] {
-            assert!(with_edits(json!({}), &json!({"RequestHeaders": edits})).is_err(), "{edits}");
+            assert!(with_edits(json!({}), Some(&HeaderEdits::from_api(&edits)), None).is_err(), "{edits}");
         }
     }
 }

@@ -4,13 +4,14 @@ use std::net::Ipv6Addr;
 use std::time::Duration;
 
 use quorate_agent::ExposedCheck;
-use quorate_mesh::{Tree as _, is_http};
+use quorate_mesh::Tree as _;
+use quorate_mesh::model::{Expose, ExposedPath, PathProtocol, Protocol};
 use serde_json::{Value, json};
 
 use super::guard::Guard;
 use super::intentions::Unreadable;
 use super::listeners::{CONNECTION_LIMIT, address_range};
-use super::{Planner, Proxy, clusters, duration, extension, routes, tcp_address};
+use super::{Planner, Proxy, clusters, duration, extension, milliseconds, routes, tcp_address};
 use crate::resources::Kind;
 
 const PUBLIC: &str = "public_listener";
@@ -24,23 +25,26 @@ pub(super) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>, checks: &[Expos
         Err(Unreadable::NotYet) => planner.is_guessing = true,
         Ok(_) => {}
     }
-    if let Ok(custom) = planner.custom(proxy.settings, "envoy_public_listener_json", Kind::Listener.message()) {
+    if let Ok(custom) = planner.custom_of(proxy, "envoy_public_listener_json", Kind::Listener.message()) {
         let mut listener = custom.unwrap_or_else(|| public_listener(planner, proxy));
         listener.items_mut("filter_chains").iter_mut().for_each(|chain| guard.protect(chain));
         listener.get_mut("default_filter_chain").into_iter().for_each(|chain| guard.protect(chain));
         planner.add(Kind::Listener, listener);
     }
-    if let Ok(custom) = planner.custom(proxy.settings, "envoy_local_cluster_json", Kind::Cluster.message()) {
+    if let Ok(custom) = planner.custom_of(proxy, "envoy_local_cluster_json", Kind::Cluster.message()) {
         planner.add(Kind::Cluster, custom.unwrap_or_else(|| local_app(proxy)));
     }
-    for path in proxy.json["Expose"].items("Paths") {
+    for path in &Expose::from_api(&proxy.json["Expose"]).paths {
         expose(planner, proxy, path, Value::Null);
     }
     for check in checks {
-        let path = json!({
-            "Path": check.path, "Protocol": check.protocol,
-            "ListenerPort": check.listener_port, "LocalPathPort": check.local_port,
-        });
+        let path = ExposedPath {
+            path: check.path.clone(),
+            protocol: PathProtocol::parse(check.protocol),
+            listener_port: check.listener_port,
+            local_path_port: check.local_port,
+            parsed_from_check: true,
+        };
         let loopback =
             [json!({"address_prefix": "127.0.0.0", "prefix_len": 8}), address_range(Ipv6Addr::LOCALHOST.into())];
         let agent = Some(proxy.site.address).filter(|it| !it.is_loopback()).map(address_range);
@@ -53,47 +57,52 @@ pub(super) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>, checks: &[Expos
     }
 }
 
-fn bind_address<'a>(proxy: &Proxy<'a>) -> &'a str {
-    let given = [proxy.settings.text("bind_address"), &proxy.registration.address];
+fn bind_address<'a>(proxy: &'a Proxy<'_>) -> &'a str {
+    let given = [&*proxy.config.bind_address, &proxy.registration.address];
     given.into_iter().find(|address| !address.is_empty()).unwrap_or("0.0.0.0")
 }
 
 fn public_listener(planner: &mut Planner<'_>, proxy: &Proxy<'_>) -> Value {
-    let settings = proxy.settings;
-    let protocol = settings.protocol();
-    let limit = settings.positive("max_inbound_connections").map(|limit| {
+    let config = &proxy.config;
+    let protocol = config.protocol.unwrap_or_default();
+    let limit = connections_max(proxy).map(|limit| {
         let fields = json!({"stat_prefix": "inbound_connection_limit", "max_connections": limit});
         extension("envoy.filters.network.connection_limit", CONNECTION_LIMIT, fields)
     });
-    let last = if is_http(&protocol) {
-        let action = routes::to_application(LOCAL_APP, settings);
+    let last = if protocol.is_http() {
+        let action = routes::to_application(LOCAL_APP, config);
         let fields = json!({"route_config": routes::table(PUBLIC, routes::for_all(action))});
-        proxy.http_manager(planner, PUBLIC, &protocol, proxy.naming_the_caller(fields))
+        proxy.http_manager(planner, PUBLIC, protocol, proxy.naming_the_caller(fields))
     } else {
         proxy.tcp_proxy(PUBLIC, LOCAL_APP)
     };
     let host = bind_address(proxy);
-    let port = settings.positive("bind_port").map_or(proxy.registration.port, i64::from);
+    let port = if config.bind_port == 0 { proxy.registration.port } else { config.bind_port.into() };
     let chain = json!({"filters": Value::from_iter(limit.into_iter().chain([last]))});
-    let balance = settings.text("balance_inbound_connections");
+    let balance = config.balance_inbound_connections;
     proxy.listener(&format!("{PUBLIC}:{host}:{port}"), tcp_address(host, port), "INBOUND", vec![chain], balance)
 }
 
+fn connections_max(proxy: &Proxy<'_>) -> Option<u32> {
+    Some(proxy.config.max_inbound_connections).filter(|limit| *limit > 0)
+}
+
 fn local_app(proxy: &Proxy<'_>) -> Value {
-    let mut cluster = local_cluster(proxy, LOCAL_APP, proxy.json.int("LocalServicePort"), &proxy.settings.protocol());
-    if let Some(limit) = proxy.settings.positive("max_inbound_connections") {
+    let protocol = proxy.config.protocol.unwrap_or_default();
+    let mut cluster = local_cluster(proxy, LOCAL_APP, proxy.json.int("LocalServicePort"), protocol);
+    if let Some(limit) = connections_max(proxy) {
         cluster["circuit_breakers"] = json!({"thresholds": [{"max_connections": limit}]});
     }
     cluster
 }
 
-fn local_cluster(proxy: &Proxy<'_>, name: &str, port: i64, protocol: &str) -> Value {
+fn local_cluster(proxy: &Proxy<'_>, name: &str, port: i64, protocol: Protocol) -> Value {
     let host = proxy.json.text_or("LocalServiceAddress", "127.0.0.1");
     let (address, is_literal) = match proxy.json.text("LocalServiceSocketPath") {
         path if !path.is_empty() && name == LOCAL_APP => (json!({"pipe": {"path": path}}), true),
         _ => (tcp_address(host, port), host.parse::<std::net::IpAddr>().is_ok()),
     };
-    let timeout = proxy.settings.milliseconds("local_connect_timeout_ms").filter(|timeout| !timeout.is_zero());
+    let timeout = proxy.config.local_connect_timeout_ms.map(milliseconds).filter(|timeout| !timeout.is_zero());
     let cluster = json!({
         "name": name,
         "type": if is_literal { "STATIC" } else { "STRICT_DNS" },
@@ -104,8 +113,8 @@ fn local_cluster(proxy: &Proxy<'_>, name: &str, port: i64, protocol: &str) -> Va
 }
 
 /// The name of a cluster that speaks a protocol to a port of the application. It is added if there is none.
-fn exposed_cluster(planner: &mut Planner<'_>, proxy: &Proxy<'_>, port: i64, protocol: &str) -> String {
-    let speaks_it = protocol != "http2" || matches!(&*proxy.settings.protocol(), "http2" | "grpc");
+fn exposed_cluster(planner: &mut Planner<'_>, proxy: &Proxy<'_>, port: i64, protocol: Protocol) -> String {
+    let speaks_it = !protocol.is_http2() || proxy.config.protocol.is_some_and(Protocol::is_http2);
     if port == proxy.json.int("LocalServicePort") && speaks_it {
         return LOCAL_APP.to_owned();
     }
@@ -119,11 +128,14 @@ fn exposed_cluster(planner: &mut Planner<'_>, proxy: &Proxy<'_>, port: i64, prot
 }
 
 /// Opens exactly one path, to all connections that match.
-fn expose(planner: &mut Planner<'_>, proxy: &Proxy<'_>, exposed: &Value, matching: Value) {
-    let path = exposed.text("Path");
-    let port = exposed.int("ListenerPort");
-    let protocol = exposed.text_or("Protocol", "http");
-    let cluster = exposed_cluster(planner, proxy, exposed.int("LocalPathPort"), protocol);
+fn expose(planner: &mut Planner<'_>, proxy: &Proxy<'_>, exposed: &ExposedPath, matching: Value) {
+    let path = &exposed.path;
+    let port = i64::from(exposed.listener_port);
+    let protocol = match exposed.protocol {
+        Some(PathProtocol::Http2) => Protocol::Http2,
+        Some(PathProtocol::Http) | None => Protocol::Http,
+    };
+    let cluster = exposed_cluster(planner, proxy, exposed.local_path_port.into(), protocol);
     let word = path.replace(|it: char| !it.is_ascii_alphanumeric(), "");
     let statistics = format!("exposed_path_filter_{word}_{port}");
     let routes = routes::table(&statistics, json!([{"match": {"path": path}, "route": {"cluster": cluster}}]));
@@ -134,5 +146,5 @@ fn expose(planner: &mut Planner<'_>, proxy: &Proxy<'_>, exposed: &Value, matchin
     let name = format!("exposed_path_{word}:{host}:{port}");
     let mut chain = json!({"filters": [manager]});
     chain.fill("filter_chain_match", matching);
-    planner.add(Kind::Listener, proxy.listener(&name, tcp_address(host, port), "INBOUND", vec![chain], ""));
+    planner.add(Kind::Listener, proxy.listener(&name, tcp_address(host, port), "INBOUND", vec![chain], None));
 }

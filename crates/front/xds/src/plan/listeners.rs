@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use quorate_mesh::Tree as _;
+use quorate_mesh::model::{AccessLogs, Balance, LogType, Protocol};
 use serde_json::{Value, json};
 
 use super::{Planner, Proxy, ads, extension, with};
@@ -41,22 +42,21 @@ const LOG_FIELDS: [(&str, &str); 23] = [
 ];
 
 impl Proxy<'_> {
-    /// `balance` is a setting such as `balance_inbound_connections`.
     pub(super) fn listener(
         &self,
         name: &str,
         address: Value,
         direction: &str,
         chains: Vec<Value>,
-        balance: &str,
+        balance: Option<Balance>,
     ) -> Value {
-        let logs = &self.json["AccessLogs"];
+        let logs = &self.access_logs;
         // The filters log the rest.
-        let unrouted = access_log(logs).filter(|_| !logs.has("DisableListenerLogs")).map(|mut log| {
+        let unrouted = access_log(logs).filter(|_| !logs.disable_listener_logs).map(|mut log| {
             log[0].set("filter", json!({"response_flag_filter": {"flags": ["NR"]}}));
             log
         });
-        let balance = (balance == "exact_balance").then(|| json!({"exact_balance": {}}));
+        let balance = balance.map(|Balance::Exact| json!({"exact_balance": {}}));
         let listener =
             json!({"name": name, "address": address, "traffic_direction": direction, "filter_chains": chains});
         with(listener, [("access_log", unrouted), ("connection_balance_config", balance)])
@@ -64,7 +64,7 @@ impl Proxy<'_> {
 
     pub(super) fn tcp_proxy(&self, statistics: &str, cluster: &str) -> Value {
         let fields = json!({"stat_prefix": statistics, "cluster": cluster});
-        let fields = with(fields, [("access_log", access_log(&self.json["AccessLogs"]))]);
+        let fields = with(fields, [("access_log", access_log(&self.access_logs))]);
         extension("envoy.filters.network.tcp_proxy", "filters.network.tcp_proxy.v3.TcpProxy", fields)
     }
 
@@ -83,11 +83,11 @@ impl Proxy<'_> {
         &self,
         planner: &mut Planner<'_>,
         statistics: &str,
-        protocol: &str,
+        protocol: Protocol,
         fields: Value,
     ) -> Value {
         let mut filters = vec![router()];
-        if protocol == "grpc" {
+        if protocol == Protocol::Grpc {
             let per_method = json!({"stats_for_all_methods": true});
             let of_grpc = [
                 extension("envoy.filters.http.grpc_stats", "filters.http.grpc_stats.v3.FilterConfig", per_method),
@@ -100,15 +100,15 @@ impl Proxy<'_> {
             filters.splice(..0, of_grpc);
         }
         // Traces that a caller has begun go on, but none begins here.
-        let tracing = planner.custom(self.settings, "envoy_listener_tracing_json", TRACING).ok().flatten();
+        let tracing = planner.custom_of(self, "envoy_listener_tracing_json", TRACING).ok().flatten();
         let more = [
             ("stat_prefix", Some(statistics.into())),
             ("http_filters", Some(filters.into())),
             ("tracing", tracing.or_else(|| Some(json!({"random_sampling": {}})))),
-            ("access_log", access_log(&self.json["AccessLogs"])),
-            ("http2_protocol_options", (protocol != "http").then(|| json!({}))),
+            ("access_log", access_log(&self.access_logs)),
+            ("http2_protocol_options", protocol.is_http2().then(|| json!({}))),
             ("upgrade_configs", Some(json!([{"upgrade_type": "websocket"}]))),
-            ("max_request_headers_kb", self.settings.positive("max_request_headers_kb").map(Value::from)),
+            ("max_request_headers_kb", Some(self.config.max_request_headers_kb).filter(|kb| *kb > 0).map(Value::from)),
         ];
         extension("envoy.filters.network.http_connection_manager", HTTP_MANAGER, with(fields, more))
     }
@@ -134,17 +134,17 @@ pub(super) fn router() -> Value {
 }
 
 /// A list of one, unless logs are off.
-fn access_log(logs: &Value) -> Option<Value> {
-    let format = match (logs.text("TextFormat"), quorate_json::value(logs.text("JSONFormat"))) {
-        _ if !logs.has("Enabled") => return None,
+fn access_log(logs: &AccessLogs) -> Option<Value> {
+    let format = match (&*logs.text_format, quorate_json::value(&logs.json_format)) {
+        _ if !logs.enabled => return None,
         ("", Ok(fields)) if fields.is_object() => json!({"json_format": fields}),
         ("", _) => json!({"json_format": Value::from_iter(LOG_FIELDS)}),
         (text, _) => json!({"text_format_source": {"inline_string": format!("{}\n", text.trim_end_matches('\n'))}}),
     };
-    let (message, path) = match logs.text("Type") {
-        "file" => ("access_loggers.file.v3.FileAccessLog", Some(logs["Path"].clone())),
-        "stderr" => ("access_loggers.stream.v3.StderrAccessLog", None),
-        _ => ("access_loggers.stream.v3.StdoutAccessLog", None),
+    let (message, path) = match logs.sink {
+        Some(LogType::File) => ("access_loggers.file.v3.FileAccessLog", Some(logs.path.as_str().into())),
+        Some(LogType::Stderr) => ("access_loggers.stream.v3.StderrAccessLog", None),
+        Some(LogType::Stdout) | None => ("access_loggers.stream.v3.StdoutAccessLog", None),
     };
     Some(json!([extension(
         "Consul Listener Filter Log",

@@ -27,7 +27,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_agent::ExposedCheck;
-use quorate_mesh::{ConfigQuery, Tree as _};
+use quorate_mesh::model::{AccessLogs, Extension, ExternalDestination, ProxyConfig, ServiceDefaults};
+use quorate_mesh::{ConfigQuery, Tree as _, merge_defaults};
 use quorate_state::{INGRESS_GATEWAY, Service, TERMINATING_GATEWAY};
 use serde_json::{Value, json};
 
@@ -77,6 +78,14 @@ struct Planner<'a> {
 /// A user's JSON that can't be read. Ours doesn't stand in for it, since theirs may be what protects the service.
 struct Invalid;
 
+/// The central defaults of a service that has no sidecar.
+struct Defaults {
+    /// What a sidecar would have as `Proxy`, and the `Config` in that.
+    proxy: Value,
+    config: ProxyConfig,
+    destination: Option<ExternalDestination>,
+}
+
 /// What proxies need to know of their agent.
 pub struct Site {
     /// Its datacenter.
@@ -109,7 +118,10 @@ struct Proxy<'a> {
     registration: &'a Service,
     /// Its `Proxy`, with the central defaults.
     json: &'a Value,
+    /// The typed keys of its `Config`, and all of them.
+    config: ProxyConfig,
     settings: Settings<'a>,
+    access_logs: AccessLogs,
     /// The service that it acts as.
     service: &'a str,
     site: &'a Site,
@@ -135,10 +147,10 @@ impl Proxy<'_> {
         &self,
         planner: &mut Planner<'_>,
         service: &str,
-        destination: &'d Value,
+        destination: &'d ExternalDestination,
     ) -> BTreeMap<String, &'d str> {
         let mut names = BTreeMap::new();
-        for address in destination.texts("Addresses") {
+        for address in destination.addresses.iter().map(String::as_str) {
             let name = format!("destination.{}", self.server_name(service, &address.replace([':', '.'], "-")));
             if !is_host_name(address) && address.parse::<IpAddr>().is_err() {
                 planner
@@ -178,7 +190,10 @@ pub(crate) fn envoy(source: &mut dyn Source, registration: &Registration, site: 
     planner.is_guessing = planner.plan.is_partial;
     let tls = MeshTls::plan(&mut planner, &mesh["TLS"]);
     let settings = Settings(&json["Config"]);
-    let proxy = Proxy { registration: &registration.service, json, settings, service, site, mesh, tls };
+    let config = ProxyConfig::from_config(settings.0);
+    let access_logs = AccessLogs::from_api(&json["AccessLogs"]);
+    let proxy =
+        Proxy { registration: &registration.service, json, config, settings, access_logs, service, site, mesh, tls };
     match &*registration.service.kind {
         INGRESS_GATEWAY => gateway::ingress::plan(&mut planner, &proxy),
         TERMINATING_GATEWAY => gateway::terminating::plan(&mut planner, &proxy),
@@ -193,7 +208,7 @@ pub(crate) fn envoy(source: &mut dyn Source, registration: &Registration, site: 
 
 /// Such an extension may be what authorizes requests.
 fn requires_extension(settings: &Value) -> bool {
-    settings.items("EnvoyExtensions").iter().any(|extension| extension.has("Required"))
+    settings.items("EnvoyExtensions").iter().any(|extension| Extension::from_api(extension).required)
 }
 
 fn sidecar(planner: &mut Planner<'_>, proxy: &Proxy<'_>, checks: &[ExposedCheck]) {
@@ -259,6 +274,14 @@ impl<'a> Planner<'a> {
         self.json(format_args!("{kind}/{name}"), Input::Config(query))
     }
 
+    fn defaults(&mut self, what: impl Display, service: &str) -> Option<Defaults> {
+        let query = ConfigQuery::ProxyDefaults { service: service.into(), upstreams: Vec::new() };
+        let answer = self.json(what, Input::Config(query))?;
+        let proxy = quorate_json::value(merge_defaults(&answer.to_string(), "{}")).unwrap_or_default();
+        let config = ProxyConfig::from_config(&proxy["Config"]);
+        Some(Defaults { proxy, config, destination: ServiceDefaults::from_api(&answer["Service"]).destination })
+    }
+
     /// Empty if it can't be read.
     fn list(&mut self, what: impl Display, query: ConfigQuery) -> Vec<Value> {
         if let Some(Value::Array(items)) = self.json(what, Input::Config(query)) { items } else { Vec::new() }
@@ -270,13 +293,18 @@ impl<'a> Planner<'a> {
     }
 
     /// A resource that a user has written, to replace ours.
-    fn custom(&mut self, settings: Settings<'_>, key: &str, message: &str) -> Result<Option<Value>, Invalid> {
-        let text = Some(settings.text(key)).filter(|text| !text.is_empty());
+    fn custom(&mut self, key: &str, text: &str, message: &str) -> Result<Option<Value>, Invalid> {
+        let text = Some(text).filter(|text| !text.is_empty());
         text.map(|text| crate::schema::canonical(message, text)).transpose().map_err(|error| {
             self.report(format!("{key} is invalid: {error}"));
             self.plan.is_partial = true;
             Invalid
         })
+    }
+
+    /// Such a resource in a proxy's own settings.
+    fn custom_of(&mut self, proxy: &Proxy<'_>, key: &str, message: &str) -> Result<Option<Value>, Invalid> {
+        self.custom(key, proxy.settings.text(key), message)
     }
 
     fn report(&mut self, problem: impl Display) {
@@ -335,6 +363,10 @@ fn duration(duration: Duration) -> Value {
     const MAX: Duration = Duration::from_hours(100 * 365 * 24);
     let duration = duration.min(MAX);
     format!("{}.{:09}s", duration.as_secs(), duration.subsec_nanos()).into()
+}
+
+fn milliseconds(count: u32) -> Duration {
+    Duration::from_millis(count.into())
 }
 
 fn tcp_address(host: &str, port: i64) -> Value {

@@ -1,8 +1,5 @@
-//! The free-form `Config` of a proxy or an upstream, read as leniently as Consul does.
+//! The keys of a proxy's free-form `Config` that only Envoy has, read as leniently as Consul does.
 
-use std::time::Duration;
-
-use quorate_base::duration::GoDuration;
 use quorate_mesh::Tree as _;
 use serde_json::Value;
 
@@ -10,7 +7,7 @@ use serde_json::Value;
 pub(super) struct Settings<'a>(pub(super) &'a Value);
 
 impl<'a> Settings<'a> {
-    /// Config entries spell `max_connections` as `MaxConnections`.
+    /// A key may also be spelled like `MaxConnections`.
     fn get(self, key: &str) -> &'a Value {
         let letters = |text: &str| text.replace('_', "").to_ascii_lowercase();
         let respelled = || self.0.pairs().find(|(other, _)| letters(other) == letters(key)).map(|(_, value)| value);
@@ -44,20 +41,5 @@ impl<'a> Settings<'a> {
     /// A number for which zero means that it is not set.
     pub(super) fn positive(self, key: &str) -> Option<u32> {
         self.count(key).filter(|count| *count > 0)
-    }
-
-    pub(super) fn milliseconds(self, key: &str) -> Option<Duration> {
-        self.count(key).map(|ms| Duration::from_millis(ms.into()))
-    }
-
-    /// In nanoseconds, or in Go's notation. Zero means that it is not set.
-    pub(super) fn duration(self, key: &str) -> Option<Duration> {
-        let written = || GoDuration::parse(self.text(key)).ok().map(GoDuration::to_std);
-        self.number(key).map(Duration::from_nanos).or_else(written).filter(|duration| !duration.is_zero())
-    }
-
-    /// `tcp` unless it is set.
-    pub(super) fn protocol(self) -> String {
-        Some(self.text("protocol")).filter(|it| !it.is_empty()).unwrap_or("tcp").to_ascii_lowercase()
     }
 }

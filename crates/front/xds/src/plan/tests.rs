@@ -111,7 +111,8 @@ fn a_broken_custom_listener_opens_nothing_and_holds_up_nothing_else() {
 
 #[test]
 fn endpoints_replace_nothing_while_the_datacenter_to_fail_over_to_is_unknown() {
-    let group = |name| endpoints::Group::of(quorate_state::Reach::Mesh, &json!({"Datacenter": name}));
+    let target = |name: &str| quorate_mesh::model::Target { datacenter: name.into(), ..Default::default() };
+    let group = |name| endpoints::Group::of(quorate_state::Reach::Mesh, &target(name));
     let assignment = Assignment::new("db", vec![group("dc1"), group("dc2")]);
     let far = |it: &Input| matches!(it, Input::Instances(it) if it.datacenter == "dc2").then_some(Known::Pending);
     assert!(assignment.resolve(&mut Cluster(far), &mut Vec::new()).unwrap().is_provisional);

@@ -4,14 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
-use quorate_mesh::{ConfigQuery, Tree as _, is_http, merge_defaults};
+use quorate_mesh::model::{Protocol, TransparentProxy};
+use quorate_mesh::{ConfigQuery, Tree as _};
 use quorate_state::{Reach, TERMINATING_GATEWAY, VIRTUAL_NETWORK};
 use serde_json::{Value, json};
 
 use super::endpoints::{Assignment, Group};
 use super::listeners::{address_range, routed_by, tls_inspector};
-use super::settings::Settings;
-use super::{Planner, Proxy, clusters, extension, routes, tcp_address, upstreams};
+use super::{Planner, Proxy, clusters, extension, milliseconds, routes, tcp_address, upstreams};
 use crate::inputs::{Addresses, Data, Input, Selection};
 use crate::resources::Kind;
 
@@ -66,11 +66,13 @@ pub(super) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>) {
     }
     // If the entry `mesh` is unknown, it may forbid this.
     let lets_all_out = !planner.is_guessing && !proxy.mesh["TransparentProxy"].has("MeshDestinationsOnly");
-    let port =
-        Some(proxy.json["TransparentProxy"].int("OutboundListenerPort")).filter(|port| *port > 0).unwrap_or(PORT);
+    let port = match TransparentProxy::from_api(&proxy.json["TransparentProxy"]).outbound_listener_port {
+        0 => PORT,
+        port => port.into(),
+    };
     let name = format!("outbound_listener:127.0.0.1:{port}");
     let chains = outbound.chains(planner, lets_all_out);
-    let mut listener = proxy.listener(&name, tcp_address("127.0.0.1", port), "OUTBOUND", chains, "");
+    let mut listener = proxy.listener(&name, tcp_address("127.0.0.1", port), "OUTBOUND", chains, None);
     outbound.add_inspectors(&mut listener);
     if lets_all_out {
         planner.add(Kind::Cluster, clusters::original_destination(ORIGINAL_DESTINATION));
@@ -144,13 +146,10 @@ impl Outbound<'_> {
     /// Each address of a destination has a cluster, which goes to its terminating gateways.
     fn add_destination(&mut self, planner: &mut Planner<'_>, name: &str) {
         let proxy = self.proxy;
-        let query = ConfigQuery::ProxyDefaults { service: name.into(), upstreams: Vec::new() };
-        let Some(defaults) = planner.json(name, Input::Config(query)) else { return };
-        let own = quorate_json::value(merge_defaults(&defaults.to_string(), "{}")).unwrap_or_default();
-        let protocol = Settings(&own["Config"]).protocol();
-        let destination = &defaults["Service"]["Destination"];
-        let settings = self.settings_of(name);
-        let settings = Settings(&settings["Config"]);
+        let Some(defaults) = planner.defaults(name, name) else { return };
+        let protocol = defaults.config.protocol.unwrap_or_default();
+        let destination = &defaults.destination.unwrap_or_default();
+        let config = upstreams::config(&self.settings_of(name));
         // Not its sidecars, or a token for that service could take the traffic for any address.
         let gateways = Input::Instances(Selection {
             reach: Reach::Mesh,
@@ -159,21 +158,21 @@ impl Outbound<'_> {
             filter: format!("Service.Kind == {TERMINATING_GATEWAY:?}"),
         });
         for (cluster, address) in proxy.destination_names(planner, name, destination) {
-            let plain = clusters::of_upstream(&cluster, settings, settings.milliseconds("connect_timeout_ms"));
-            planner.add(Kind::Cluster, self.secured(clusters::speaking(plain, &protocol), &cluster, name));
+            let plain = upstreams::cluster(&cluster, &config, milliseconds(config.connect_timeout_ms));
+            planner.add(Kind::Cluster, self.secured(clusters::speaking(plain, protocol), &cluster, name));
             planner.assign(Assignment::new(&cluster, vec![Group::all(gateways.clone())]));
             let statistics = format!("upstream.{cluster}");
-            let filter = if is_http(&protocol) {
+            let filter = if protocol.is_http() {
                 let table = routes::table(&cluster, routes::to_cluster(&cluster));
-                proxy.http_manager(planner, &statistics, &protocol, json!({"route_config": table}))
+                proxy.http_manager(planner, &statistics, protocol, json!({"route_config": table}))
             } else {
                 proxy.tcp_proxy(&statistics, &cluster)
             };
             let filter = self.add_filter(filter);
-            let port = self.by_port.entry(destination.int("Port")).or_default();
+            let port = self.by_port.entry(destination.port.into()).or_default();
             match address.parse() {
                 Ok(address) => _ = port.by_address.entry(address).or_insert(filter),
-                Err(_) if is_http(&protocol) => _ = port.by_host.entry(address.to_ascii_lowercase()).or_insert(cluster),
+                Err(_) if protocol.is_http() => _ = port.by_host.entry(address.to_ascii_lowercase()).or_insert(cluster),
                 Err(_) => _ = port.by_server_name.entry(address.to_ascii_lowercase()).or_insert(filter),
             }
         }
@@ -251,7 +250,7 @@ impl Outbound<'_> {
             json!({"name": ORIGINAL_DESTINATION, "domains": ["*"], "routes": routes::for_all(unlimited)})
         });
         planner.add(Kind::Routes, json!({"name": name, "virtual_hosts": Value::from_iter(listed.chain(others))}));
-        let filter = self.proxy.http_manager(planner, &format!("upstream.{name}"), "http2", routed_by(&name));
+        let filter = self.proxy.http_manager(planner, &format!("upstream.{name}"), Protocol::Http2, routed_by(&name));
         let matching = json!({"destination_port": number, "application_protocols": ["http/1.1", "h2c"], "transport_protocol": "raw_buffer"});
         json!({"filter_chain_match": matching, "filters": [filter]})
     }

@@ -1,15 +1,18 @@
 //! The ways out of a service: a listener for each upstream, and the clusters behind it.
 
-use quorate_mesh::{Tree as _, is_http};
+use std::time::Duration;
+
+use quorate_mesh::model::{
+    self, Chain, ChainOverrides, GatewayMode, LoadBalancer, MeshGateway, Protocol, ResolverNode, UpstreamConfig,
+};
+use quorate_mesh::{ConfigQuery, Tree as _};
 use quorate_state::Reach;
 use serde_json::{Value, json};
 
-use super::chain::Chain;
 use super::endpoints::{Assignment, Group, socket_match};
 use super::listeners::routed_by;
 use super::routes::to_cluster;
-use super::settings::Settings;
-use super::{Planner, Proxy, clusters, intentions, routes, tcp_address};
+use super::{Planner, Proxy, chain, clusters, intentions, milliseconds, routes, tcp_address};
 use crate::inputs::{Data, Input, Known};
 use crate::resources::Kind;
 
@@ -17,10 +20,10 @@ use crate::resources::Kind;
 const MEMBER_PREFIX: &str = "failover-target~";
 
 /// Where the listener of an upstream sends its traffic.
-pub(super) struct Target<'a> {
-    /// The settings that may replace its listener.
-    customizable: Settings<'a>,
-    protocol: String,
+pub(super) struct Target {
+    /// The JSON that replaces its listener, unless it is empty.
+    custom_listener: String,
+    protocol: Protocol,
     /// The name in statistics.
     pub(super) label: String,
     /// For TCP.
@@ -30,15 +33,15 @@ pub(super) struct Target<'a> {
     pub(super) is_dialed_directly: bool,
 }
 
-impl Target<'_> {
+impl Target {
     /// The filter that passes traffic on. For HTTP, this adds routes with the name `id`.
     pub(super) fn filter(&self, planner: &mut Planner<'_>, proxy: &Proxy<'_>, id: &str) -> Value {
         let statistics = format!("upstream.{}", self.label.replace(':', "_"));
-        if !is_http(&self.protocol) {
+        if !self.protocol.is_http() {
             return proxy.tcp_proxy(&statistics, &self.cluster);
         }
         planner.add(Kind::Routes, routes::table(id, self.routes.clone()));
-        proxy.http_manager(planner, &statistics, &self.protocol, routed_by(id))
+        proxy.http_manager(planner, &statistics, self.protocol, routed_by(id))
     }
 }
 
@@ -61,7 +64,7 @@ pub(super) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &Valu
     }
     let target = if is_prepared { prepared(planner, proxy, upstream, &id) } else { service(planner, proxy, upstream) };
     let Some(target) = target else { return };
-    let custom = planner.custom(target.customizable, "envoy_listener_json", Kind::Listener.message());
+    let custom = planner.custom("envoy_listener_json", &target.custom_listener, Kind::Listener.message());
     if let Some(listener) = custom.ok().and_then(|it| it.or_else(|| listener(planner, proxy, upstream, &id, &target))) {
         planner.add(Kind::Listener, listener);
     }
@@ -73,7 +76,7 @@ fn listener(
     proxy: &Proxy<'_>,
     upstream: &Value,
     id: &str,
-    target: &Target<'_>,
+    target: &Target,
 ) -> Option<Value> {
     let host = upstream.text_or("LocalBindAddress", "127.0.0.1");
     let (place, address) = match (upstream.int("LocalBindPort"), upstream.text("LocalBindSocketPath")) {
@@ -85,42 +88,53 @@ fn listener(
         (port, _) => (format!("{host}:{port}"), tcp_address(host, port)),
     };
     let chain = json!({"filters": [target.filter(planner, proxy, id)]});
-    let balance = Settings(&upstream["Config"]).text("balance_outbound_connections");
+    let balance = config(upstream).balance_outbound_connections;
     Some(proxy.listener(&format!("{id}:{place}"), address, "OUTBOUND", vec![chain], balance))
 }
 
+/// The settings in an upstream of a registration.
+pub(super) fn config(upstream: &Value) -> UpstreamConfig {
+    UpstreamConfig::from_config(&upstream["Config"])
+}
+
+/// A cluster with an upstream's settings, and without TLS.
+pub(super) fn cluster(name: &str, config: &UpstreamConfig, connect_timeout: Duration) -> Value {
+    clusters::of_upstream(name, config.limits.as_ref(), config.passive_health_check.as_ref(), connect_timeout)
+}
+
 /// Adds the clusters of an upstream that is a service.
-pub(super) fn service<'a>(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &'a Value) -> Option<Target<'a>> {
+pub(super) fn service(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &Value) -> Option<Target> {
     let name = upstream.text("DestinationName");
-    let settings = Settings(&upstream["Config"]);
-    let mut overrides = json!({});
-    overrides.fill("OverrideProtocol", settings.text("protocol").to_ascii_lowercase().into());
-    overrides
-        .fill("OverrideConnectTimeout", settings.positive("connect_timeout_ms").map(|ms| format!("{ms}ms")).into());
-    let mode = upstream["MeshGateway"].text_or("Mode", proxy.json["MeshGateway"].text("Mode"));
-    overrides.fill("OverrideMeshGateway", (!mode.is_empty()).then(|| json!({"Mode": mode})).into());
+    let config = config(upstream);
+    let mode = |level: &Value| MeshGateway::from_api(&level["MeshGateway"]).mode;
+    let overrides = ChainOverrides {
+        mesh_gateway: MeshGateway { mode: mode(upstream).or(mode(proxy.json)) },
+        protocol: config.protocol,
+        connect_timeout: milliseconds(config.connect_timeout_ms),
+    };
     let what = format!("the upstream {name:?}");
-    let input = Chain::input(name, upstream.text("Datacenter"), &overrides);
-    let input = input.map_err(|error| planner.report(format!("{what}: {error}"))).ok()?;
-    let chain = Chain::new(planner.json(&what, input)?);
-    if chain.has_peers() {
+    let query = ConfigQuery::chain(name, upstream.text("Datacenter"), &overrides);
+    let chain = Chain::from_answer(&planner.json(&what, Input::Config(query))?);
+    if chain.targets.values().any(|target| !target.peer.is_empty()) {
         planner.report(format!("{what}: its targets in peers are left out, because peering is not served"));
     }
     // As in Consul, a router, a splitter or a resolver takes precedence over a user's own resources.
-    let customizable = if chain.is_default() { settings } else { Settings(&Value::Null) };
-    let mut custom = planner.custom(customizable, "envoy_cluster_json", Kind::Cluster.message()).ok()?;
+    let customizable = if chain.is_default { &config } else { &UpstreamConfig::default() };
+    let mut custom =
+        planner.custom("envoy_cluster_json", &customizable.envoy_cluster_json, Kind::Cluster.message()).ok()?;
     let mut last = String::new();
     for resolver in chain.resolvers() {
-        last = add_cluster(planner, proxy, settings, (&chain, resolver), custom.take());
+        last = add_cluster(planner, proxy, &config, &chain, resolver, custom.take());
     }
-    let routes = if chain.is_default() { to_cluster(&last) } else { routes::of_chain(planner, &chain) };
+    let routes = if chain.is_default { to_cluster(&last) } else { routes::of_chain(planner, &chain) };
+    let own = chain.targets.values().filter(|target| target.service == chain.service_name);
     Some(Target {
-        customizable,
-        protocol: chain.protocol().into(),
-        label: chain.label(),
+        custom_listener: customizable.envoy_listener_json.clone(),
+        protocol: chain.protocol,
+        label: chain::label(&chain),
         cluster: last,
         routes,
-        is_dialed_directly: chain.is_dialed_directly(),
+        is_dialed_directly: own.filter_map(|target| target.transparent_proxy.as_ref()).any(|it| it.dialed_directly),
     })
 }
 
@@ -128,22 +142,23 @@ pub(super) fn service<'a>(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream
 fn add_cluster(
     planner: &mut Planner<'_>,
     proxy: &Proxy<'_>,
-    settings: Settings<'_>,
-    (chain, resolver): (&Chain, &Value),
+    config: &UpstreamConfig,
+    chain: &Chain,
+    (resolver, balancer): (&ResolverNode, Option<&LoadBalancer>),
     custom: Option<Value>,
 ) -> String {
     let ours = |name: &str| {
-        let timeout = resolver["Resolver"].duration("ConnectTimeout").to_std();
-        let cluster = clusters::of_upstream(name, settings, Some(timeout));
-        clusters::speaking(clusters::balanced(cluster, &resolver["LoadBalancer"]), chain.protocol())
+        clusters::speaking(
+            clusters::balanced(cluster(name, config, resolver.connect_timeout), balancer),
+            chain.protocol,
+        )
     };
-    let cluster = custom.unwrap_or_else(|| ours(&chain.cluster(resolver)));
+    let cluster = custom.unwrap_or_else(|| ours(&chain::cluster(chain, &resolver.target)));
     let name = cluster.text("name").to_owned();
-    let service = chain.target(resolver).text("Service");
-    if !claim(planner, &name, Claim { is_unambiguous: !service.contains('.'), is_own: service == chain.service() }) {
+    if !claim(planner, &name, chain, resolver) {
         return name;
     }
-    let targets = chain.targets(resolver);
+    let targets = chain.targets_of(resolver);
     if targets.len() < 2 || targets.iter().all(|target| gateways_to(proxy, target).is_none()) {
         let assignment = add_secured(planner, proxy, cluster, &targets);
         planner.assign(assignment);
@@ -161,7 +176,7 @@ fn add_cluster(
         for group in
             assignment.groups.iter_mut().filter(|group| group.gateways.as_ref() == Some(&proxy.site.datacenter))
         {
-            group.second_hop = Some(target.text("Datacenter").to_owned());
+            group.second_hop = Some(target.datacenter.clone());
         }
         planner.assign(assignment);
     }
@@ -178,9 +193,11 @@ pub(super) struct Claim {
     is_own: bool,
 }
 
-/// Returns whether a claim is the best so far, and then removes the cluster of any worse one. So no service can change a
-/// neighbour's cluster by routing to it.
-fn claim(planner: &mut Planner<'_>, name: &str, claim: Claim) -> bool {
+/// Returns whether a resolver's claim is the best so far, and then removes the cluster of any worse one. So no service can
+/// change a neighbour's cluster by routing to it.
+pub(super) fn claim(planner: &mut Planner<'_>, name: &str, chain: &Chain, resolver: &ResolverNode) -> bool {
+    let service = &chain.target(&resolver.target).service;
+    let claim = Claim { is_unambiguous: !service.contains('.'), is_own: *service == chain.service_name };
     if planner.claims.get(name).is_some_and(|best| *best >= claim) {
         return false;
     }
@@ -196,35 +213,42 @@ fn claim(planner: &mut Planner<'_>, name: &str, claim: Claim) -> bool {
 }
 
 /// Adds a cluster with mutual TLS for targets in the order of failover. Returns where its endpoints are.
-fn add_secured(planner: &mut Planner<'_>, proxy: &Proxy<'_>, mut cluster: Value, targets: &[&Value]) -> Assignment {
+fn add_secured(
+    planner: &mut Planner<'_>,
+    proxy: &Proxy<'_>,
+    mut cluster: Value,
+    targets: &[&model::Target],
+) -> Assignment {
     // Each is asked for by its own name, which a terminating gateway routes by.
     let mut sockets = targets.iter().map(|target| {
-        let id = proxy.tls.id(target.text("Datacenter"), target.text("Service"));
-        proxy.tls.client(proxy.service, target.text("SNI"), &id)
+        let id = proxy.tls.id(&target.datacenter, &target.service);
+        proxy.tls.client(proxy.service, &target.sni, &id)
     });
     cluster.set("transport_socket", sockets.next().unwrap_or_default());
     let matches = (1..).zip(sockets).map(|(priority, socket)| {
         json!({"name": format!("failover-{priority}"), "match": socket_match(priority), "transport_socket": socket})
     });
     cluster.fill("transport_socket_matches", matches.collect());
-    let group = |target: &&Value| Group { gateways: gateways_to(proxy, target), ..Group::of(Reach::Mesh, target) };
+    let group =
+        |target: &&model::Target| Group { gateways: gateways_to(proxy, target), ..Group::of(Reach::Mesh, target) };
     let assignment = Assignment::new(cluster.text("name"), targets.iter().map(group).collect());
     planner.add(Kind::Cluster, cluster);
     assignment
 }
 
 /// The datacenter whose mesh gateways are the first hop to a target.
-fn gateways_to(proxy: &Proxy<'_>, target: &Value) -> Option<String> {
-    match (target["MeshGateway"].text("Mode"), target.text("Datacenter")) {
-        (_, datacenter) if datacenter == proxy.site.datacenter => None,
-        ("local", _) => Some(proxy.site.datacenter.clone()),
-        ("remote", datacenter) => Some(datacenter.to_owned()),
-        _ => None,
+fn gateways_to(proxy: &Proxy<'_>, target: &model::Target) -> Option<String> {
+    match target.mesh_gateway.mode? {
+        _ if target.datacenter == proxy.site.datacenter => None,
+        GatewayMode::Local => Some(proxy.site.datacenter.clone()),
+        GatewayMode::Remote => Some(target.datacenter.clone()),
+        GatewayMode::Direct => None,
     }
 }
 
-fn prepared<'a>(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &'a Value, id: &str) -> Option<Target<'a>> {
-    let settings = Settings(&upstream["Config"]);
+fn prepared(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &Value, id: &str) -> Option<Target> {
+    let config = config(upstream);
+    let protocol = config.protocol.unwrap_or_default();
     let query = upstream.text("DestinationName");
     let datacenter = upstream.text_or("Datacenter", &proxy.site.datacenter);
     let instances = Input::Prepared { datacenter: datacenter.into(), name: query.into() };
@@ -239,11 +263,9 @@ fn prepared<'a>(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &'a Valu
     // A terminating gateway knows only the name of the service.
     let sni =
         if service.is_empty() { name.clone() } else { format!("{service}.default.{}", proxy.suffix_of(datacenter)) };
-    let mut cluster =
-        planner.custom(settings, "envoy_cluster_json", Kind::Cluster.message()).ok()?.unwrap_or_else(|| {
-            let cluster = clusters::of_upstream(&name, settings, settings.milliseconds("connect_timeout_ms"));
-            clusters::speaking(cluster, &settings.protocol())
-        });
+    let custom = planner.custom("envoy_cluster_json", &config.envoy_cluster_json, Kind::Cluster.message()).ok()?;
+    let ours = || clusters::speaking(cluster(&name, &config, milliseconds(config.connect_timeout_ms)), protocol);
+    let mut cluster = custom.unwrap_or_else(ours);
     cluster.set(
         "transport_socket",
         proxy.tls.client(proxy.service, &sni, &intentions::in_any_datacenter(&trust_domain, service)),
@@ -252,8 +274,8 @@ fn prepared<'a>(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &'a Valu
     planner.add(Kind::Cluster, cluster).is_provisional = matches!(known, Known::Unavailable(_));
     planner.assign(Assignment::new(&name, vec![Group::all(instances)]));
     Some(Target {
-        customizable: settings,
-        protocol: settings.protocol(),
+        custom_listener: config.envoy_listener_json,
+        protocol,
         label: id.into(),
         routes: to_cluster(&name),
         cluster: name,

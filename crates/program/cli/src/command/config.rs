@@ -4,7 +4,7 @@ use quorate_api::client::{Query, RawAnswer};
 use quorate_mesh::{Entry, Kind};
 use serde_json::Value;
 
-use super::connect::{get, put};
+use super::connect::get;
 use super::output::{Failure, load_text, no_arguments, note, print, print_raw, require};
 use super::{hidden, history};
 use crate::flags::{ConfigCommand, ConfigDeleteFlags, ConfigListFlags, ConfigReadFlags, ConfigWriteFlags};
@@ -52,11 +52,14 @@ async fn write(flags: &ConfigWriteFlags) -> Result<(), Failure> {
     let parameter = index.as_deref().map(|index| ("cas", index));
     let failed = format!("Error writing config entry {id}");
     let client = flags.rest.agent.client().await?;
-    let answer = put(&client, "/v1/config", parameter.as_slice(), entry.to_json().into(), &failed).await?;
-    if !answer.starts_with(b"true") {
+    let written = client.raw_put_with_warnings("/v1/config", parameter.as_slice(), entry.to_json().into()).await;
+    let (answer, warnings) = written.map_err(Failure::of(&failed))?;
+    if !answer.success().map_err(Failure::of(&failed))?.starts_with(b"true") {
         return Err(Failure::new(format!("Config entry not updated: {id}")));
     }
-    quorate_mesh::warnings(&entry).iter().for_each(|warning| note(format_args!("Warning: {warning}")));
+    // Consul sends none. Quorate's leader knows more than this, since it sees the other entries.
+    let warnings = if warnings.is_empty() { quorate_mesh::warnings(&entry) } else { warnings };
+    warnings.iter().for_each(|warning| note(format_args!("Warning: {warning}")));
     print(format!("Config entry written: {id}"))
 }
 

@@ -4,11 +4,13 @@ mod compiler;
 mod resolve;
 mod route;
 mod target;
+mod walk;
 
 use quorate_base::spelling::did_you_mean;
 use quorate_state::State;
 
 use self::compiler::Compiler;
+pub(crate) use self::resolve::CONNECT_TIMEOUT;
 use crate::check::check_values;
 use crate::context::{Context, ensure};
 use crate::decode::decode;
@@ -18,6 +20,9 @@ use crate::kinds::GLOBAL;
 use crate::lookup::Lookup;
 use crate::model::{Chain, ChainAnswer, ChainOverrides, GatewayMode, Protocol, ProxyDefaults, ServiceDefaults, show};
 use crate::tree::{self, DEFAULT, Tree};
+
+/// The options of a chain for a caller that needs no certificates. Servers of earlier releases ignore them.
+pub(crate) const WITHOUT_MESH: &str = r#"{"WithoutMesh":true}"#;
 
 /// What other entries have to agree with.
 pub(crate) struct Summary {
@@ -51,11 +56,6 @@ pub(crate) fn options(overrides: &ChainOverrides, datacenter: &str) -> String {
     options.to_string()
 }
 
-/// The options of a query, from the JSON of its overrides.
-pub fn chain_options(overrides: &[u8], datacenter: &str) -> Result<String, String> {
-    Ok(options(&ChainOverrides::from_config(&tree::parse(overrides)?), datacenter))
-}
-
 /// Checks that a chain can be compiled. Entries are copied to all datacenters; like Consul, this assumes `dc1`.
 pub(crate) fn summarize(entries: &mut Lookup<'_>, service: &str) -> Result<Summary, String> {
     let mut compiler = Compiler::new(entries, service, "dc1", "", ChainOverrides::default());
@@ -69,7 +69,7 @@ pub(crate) fn summarize(entries: &mut Lookup<'_>, service: &str) -> Result<Summa
 
 /// A chain as the API shows it.
 pub(crate) fn compile(state: &State, context: &Context<'_>, service: &str, options: &str) -> Result<String, String> {
-    ensure!(!context.trust_domain.is_empty(), "no cluster ca config setup");
+    ensure!(options == WITHOUT_MESH || !context.trust_domain.is_empty(), "no cluster ca config setup");
     let mut entries = Lookup::new(state);
     let options = tree::stored(options);
     let own = entries.get_or_default::<ServiceDefaults>(service);

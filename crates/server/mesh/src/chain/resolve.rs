@@ -16,7 +16,7 @@ use crate::tree::WILDCARD;
 /// How many redirects may follow each other.
 const REDIRECTS_MAX: usize = 64;
 /// Consul's default.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Adds the resolver for a target, and returns its key.
 pub(super) fn resolver(compiler: &mut Compiler<'_, '_>, target: TargetId) -> Result<String, String> {

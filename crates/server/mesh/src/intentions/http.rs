@@ -5,11 +5,9 @@
 
 use quorate_base::percent;
 use quorate_filter::{Budget, Pattern};
-use serde_json::Value;
 
 use crate::flaw::Flaw;
 use crate::model::{Comparison, Permission, PermissionHeader, PermissionMatch, Test};
-use crate::tree::Tree;
 
 /// Any valid UTF-8. Envoy's regular expressions match nothing else.
 const READABLE: &str = "(?s).*";
@@ -150,21 +148,6 @@ fn any_item(regex: &str) -> String {
 }
 
 impl Test {
-    /// The test in a route or a permission, whose fields have a prefix such as `Path`. Fails for a broken expression.
-    pub fn of(fields: &Value, prefix: &str) -> Result<Option<Self>, String> {
-        let comparisons = [
-            ("Exact", Comparison::Exact),
-            ("Prefix", Comparison::Prefix),
-            ("Suffix", Comparison::Suffix),
-            ("Contains", Comparison::Contains),
-            ("Regex", Comparison::Regex),
-        ];
-        let mut given = comparisons.iter().map(|(name, it)| Self::new(*it, fields.text(&format!("{prefix}{name}"))));
-        let Some(test) = given.find(|test| !test.operand.is_empty()) else { return Ok(None) };
-        test.check().map_err(|flaw| flaw.to_string())?;
-        Ok(Some(Self { ignores_case: fields.has("IgnoreCase"), ..test }))
-    }
-
     fn passes(&self, text: &str, budget: &mut Budget) -> Result<bool, String> {
         let folded = |text: &str| if self.ignores_case { text.to_ascii_lowercase() } else { text.to_owned() };
         let operand = folded(&self.operand);

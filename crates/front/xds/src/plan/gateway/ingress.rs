@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use quorate_mesh::{Tree as _, check_is_no_server, host_names, is_http};
+use quorate_mesh::model::{HeaderEdits, Protocol};
+use quorate_mesh::{Tree as _, check_is_no_server, host_names};
 use quorate_state::INGRESS_GATEWAY;
 use serde_json::{Value, json};
 
@@ -17,6 +18,7 @@ struct Listener<'a> {
     entry: &'a Value,
     own: &'a Value,
     port: i64,
+    protocol: Protocol,
     /// The mesh's certificate for the gateway's hosts, if there is one.
     leaf: Option<&'a Value>,
 }
@@ -41,7 +43,8 @@ pub(in crate::plan) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>) {
     let names = has_tls.then(|| dns_names(planner, proxy, entry));
     let leaf = names.and_then(|names| tls::add_gateway_leaf(planner, proxy.service, names));
     for own in entry.items("Listeners") {
-        Listener { proxy, entry, own, port: own.int("Port"), leaf: leaf.as_ref() }.plan(planner, &links);
+        let protocol = Protocol::parse(own.text("Protocol")).unwrap_or_default();
+        Listener { proxy, entry, own, port: own.int("Port"), protocol, leaf: leaf.as_ref() }.plan(planner, &links);
     }
 }
 
@@ -74,9 +77,8 @@ impl<'a> Listener<'a> {
         // A host that the entry gives to a service is not taken by a different one that the wildcard includes.
         served.sort_by_key(|service| service.listed.text("Name") != service.name);
         let is_provisional = planner.missing > missing;
-        let protocol = self.own.text("Protocol");
         let (prefix, chains) = match &served[..] {
-            _ if is_http(protocol) => (protocol, self.http_chains(planner, &served, is_provisional)),
+            _ if self.protocol.is_http() => (self.protocol.word(), self.http_chains(planner, &served, is_provisional)),
             [only] => {
                 let filter = self.proxy.tcp_proxy(&format!("upstream.{}", only.label), &only.cluster);
                 (only.name, Vec::from_iter(self.chain(filter, &Value::Null)))
@@ -89,7 +91,7 @@ impl<'a> Listener<'a> {
         for host in BTreeSet::from_iter(binds(self.proxy).into_iter().map(|bind| bind.host)) {
             let name = format!("{prefix}:{host}:{}", self.port);
             let mut listener =
-                self.proxy.listener(&name, tcp_address(&host, self.port), "OUTBOUND", chains.clone(), "");
+                self.proxy.listener(&name, tcp_address(&host, self.port), "OUTBOUND", chains.clone(), None);
             if chains.iter().any(|chain| chain.has("filter_chain_match")) {
                 listener.set("listener_filters", json!([tls_inspector()]));
             }
@@ -122,7 +124,7 @@ impl<'a> Listener<'a> {
             let mut fields = routed_by(&name);
             guard::normalize(&mut fields, self.proxy.mesh);
             let statistics = format!("ingress_upstream_{name}");
-            self.chain(self.proxy.http_manager(planner, &statistics, self.own.text("Protocol"), fields), listed)
+            self.chain(self.proxy.http_manager(planner, &statistics, self.protocol, fields), listed)
         };
         let mut chains = Vec::new();
         for service in &alone {
@@ -151,7 +153,12 @@ impl<'a> Listener<'a> {
             domains.retain(|domain| taken.insert(domain.to_ascii_lowercase()));
             let host = json!({"name": service.name, "domains": domains, "routes": service.routes});
             let report = |error| planner.report(format!("{:?} is left out: {error}", service.name));
-            headers::with_edits(host, service.listed).map_err(report).ok().filter(|_| !domains.is_empty())
+            let [request, response] =
+                ["RequestHeaders", "ResponseHeaders"].map(|it| HeaderEdits::from_api(&service.listed[it]));
+            headers::with_edits(host, Some(&request), Some(&response))
+                .map_err(report)
+                .ok()
+                .filter(|_| !domains.is_empty())
         });
         json!({"name": name, "virtual_hosts": Value::from_iter(hosts)})
     }
@@ -172,10 +179,10 @@ impl<'a> Listener<'a> {
             return Some(json!({"filters": [filter]}));
         };
         let mut common = tls::common(&rules, certificate);
-        match self.own.text("Protocol") {
-            "http" => common.set("alpn_protocols", json!(["http/1.1"])),
-            "http2" | "grpc" => common.set("alpn_protocols", json!(["h2", "http/1.1"])),
-            _ => {}
+        match self.protocol {
+            Protocol::Http => common.set("alpn_protocols", json!(["http/1.1"])),
+            Protocol::Http2 | Protocol::Grpc => common.set("alpn_protocols", json!(["h2", "http/1.1"])),
+            Protocol::Tcp => {}
         }
         let socket = tls::downstream(json!({"common_tls_context": common}));
         Some(

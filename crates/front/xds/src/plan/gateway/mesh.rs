@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_mesh::{ConfigQuery, Tree as _};
+use quorate_mesh::ConfigQuery;
+use quorate_mesh::model::Resolver;
 use quorate_state::{Reach, fold};
 use serde_json::{Value, json};
 
@@ -41,7 +42,7 @@ fn add_datacenter(planner: &mut Planner<'_>, proxy: &Proxy<'_>, datacenter: &str
     let selected = Vec::from_iter(names.iter().map(|name| Selection::of_gateway(datacenter, name)));
     let name = proxy.suffix_of(datacenter);
     let cluster =
-        with(cluster(proxy, &name, &Value::Null), [("upstream_connection_options", keepalive(proxy.settings))]);
+        with(cluster(proxy, &name, &Resolver::default()), [("upstream_connection_options", keepalive(proxy.settings))]);
     add_cluster(planner, proxy, cluster, Group::gateways(datacenter), &selected);
     if let Some(draft) = planner.plan.drafts.get_mut(&(Kind::Cluster, name)) {
         draft.is_provisional |= planner.missing > missing;
@@ -62,13 +63,15 @@ fn add_services(planner: &mut Planner<'_>, proxy: &Proxy<'_>) {
     let query = ConfigQuery::Entries { kind: "service-resolver".into(), filter: String::new() };
     let resolvers = planner.list("the resolvers", query);
     let is_provisional = planner.missing > missing;
-    let resolvers = BTreeMap::from_iter(resolvers.iter().map(|entry| (fold(entry.text("Name")), entry)));
+    let resolvers =
+        BTreeMap::from_iter(resolvers.iter().map(Resolver::from_api).map(|it| (fold(&it.name).into_owned(), it)));
+    let none = Resolver::default();
     for service in planner.names("the services", Input::Services) {
         let found = planner.read(&service, Input::Addresses { service: service.clone(), is_dialed_directly: false });
         if !matches!(found.as_deref(), Some(Data::Addresses(addresses)) if addresses.has_instances) {
             continue;
         }
-        let resolver = resolvers.get(&fold(&service)).copied().unwrap_or(&Value::Null);
+        let resolver = resolvers.get(&*fold(&service)).unwrap_or(&none);
         for (name, group) in subsets(planner, proxy, Reach::Mesh, &service, resolver) {
             planner.add(Kind::Cluster, cluster(proxy, &name, resolver)).is_provisional = is_provisional;
             planner.assign(Assignment::new(&name, vec![group]));

@@ -6,14 +6,14 @@ pub(super) mod terminating;
 
 use std::collections::BTreeSet;
 
+use quorate_mesh::model::{DnsDiscovery, ProxyConfig, Resolver, Subset, Target};
 use quorate_mesh::{ConfigQuery, Tree as _};
 use quorate_state::{ALL_SERVICES, CheckStatus, Reach, fold};
 use serde_json::{Value, json};
 
 use super::endpoints::{Assignment, Group};
 use super::listeners::tls_inspector;
-use super::settings::Settings;
-use super::{Planner, Proxy, clusters, is_host_name, tcp_address};
+use super::{Planner, Proxy, clusters, is_host_name, milliseconds, tcp_address};
 use crate::inputs::{Data, Host, Input, Selection};
 use crate::resources::Kind;
 
@@ -70,7 +70,8 @@ fn listen_by_name(
             planner.report(format!("the listener {name} is left out, because it has no port"));
             continue;
         }
-        let mut listener = proxy.listener(&name, tcp_address(&bind.host, bind.port), "UNSPECIFIED", chains(&bind), "");
+        let mut listener =
+            proxy.listener(&name, tcp_address(&bind.host, bind.port), "UNSPECIFIED", chains(&bind), None);
         listener.set("listener_filters", json!([tls_inspector()]));
         listener.set("default_filter_chain", json!({"filters": []}));
         planner.add(Kind::Listener, listener).is_provisional = is_provisional;
@@ -108,23 +109,26 @@ fn subsets(
     proxy: &Proxy<'_>,
     reach: Reach,
     service: &str,
-    resolver: &Value,
+    resolver: &Resolver,
 ) -> Vec<(String, Group)> {
-    if resolver["Subsets"].pairs().count() > SUBSETS_MAX {
+    if resolver.subsets.len() > SUBSETS_MAX {
         planner.report(format!("only the first {SUBSETS_MAX} subsets of {service:?} are served"));
     }
-    let named = resolver["Subsets"].pairs().take(SUBSETS_MAX).map(|(name, subset)| (name.as_str(), subset));
-    let each = [("", &Value::Null)].into_iter().chain(named).map(|(name, subset)| {
-        let target = json!({"Service": service, "Datacenter": proxy.site.datacenter, "Subset": subset});
+    let named = resolver.subsets.iter().take(SUBSETS_MAX).map(|(name, subset)| (name.as_str(), subset.clone()));
+    let each = [("", Subset::default())].into_iter().chain(named).map(|(name, subset)| {
+        let target =
+            Target { service: service.into(), datacenter: proxy.site.datacenter.clone(), subset, ..Target::default() };
         (proxy.server_name(service, name).to_ascii_lowercase(), Group::of(reach, &target))
     });
     each.collect()
 }
 
 /// A cluster without TLS, with the gateway's limits, and its timeout unless the resolver has one.
-fn cluster(proxy: &Proxy<'_>, name: &str, resolver: &Value) -> Value {
-    let timeout = Settings(resolver).duration("ConnectTimeout").or(proxy.settings.milliseconds("connect_timeout_ms"));
-    clusters::shared(clusters::of_upstream(name, proxy.settings, timeout))
+fn cluster(proxy: &Proxy<'_>, name: &str, resolver: &Resolver) -> Value {
+    let ProxyConfig { limits, passive_health_check, connect_timeout_ms, .. } = &proxy.config;
+    let timeout =
+        if resolver.connect_timeout.is_zero() { milliseconds(*connect_timeout_ms) } else { resolver.connect_timeout };
+    clusters::shared(clusters::of_upstream(name, limits.as_ref(), passive_health_check.as_ref(), timeout))
 }
 
 /// Adds a cluster for a group. If any of the `selected` instances have host names, it goes to those instead.
@@ -150,7 +154,7 @@ fn add_cluster(planner: &mut Planner<'_>, proxy: &Proxy<'_>, cluster: Value, gro
 
 /// Has Envoy look up the endpoints of a cluster in DNS. There is at least one host.
 fn resolving(proxy: &Proxy<'_>, mut cluster: Value, hosts: &[Host], worst: CheckStatus) -> Value {
-    let is_strict = proxy.settings.text("envoy_dns_discovery_type").eq_ignore_ascii_case("strict_dns");
+    let is_strict = proxy.config.envoy_dns_discovery_type == Some(DnsDiscovery::Strict);
     let mut hosts = Vec::from_iter(hosts);
     hosts.sort_by_key(|host| (host.status > worst, &host.name, host.port));
     hosts.dedup_by_key(|host| (&host.name, host.port));

@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use quorate_mesh::{ConfigQuery, Tree as _, is_http, merge_defaults};
+use quorate_mesh::Tree as _;
+use quorate_mesh::model::{Protocol, Resolver};
 use quorate_state::{CheckStatus, Reach, TERMINATING_GATEWAY};
 use serde_json::{Value, json};
 
@@ -13,8 +14,7 @@ use crate::inputs::{Host, Input};
 use crate::plan::guard::Guard;
 use crate::plan::intentions::Unreadable;
 use crate::plan::listeners::routed_by;
-use crate::plan::settings::Settings;
-use crate::plan::{Planner, Proxy, clusters, routes, tls};
+use crate::plan::{Defaults, Planner, Proxy, clusters, routes, tls};
 use crate::resources::Kind;
 
 /// A service behind the gateway.
@@ -22,11 +22,8 @@ struct Linked<'a> {
     name: &'a str,
     /// As `gateway-services` has it.
     link: &'a Value,
-    /// What its sidecar would have as `Proxy`.
-    settings: Value,
-    /// Null unless it is a destination.
-    destination: Value,
-    resolver: Value,
+    defaults: Defaults,
+    resolver: Resolver,
     rewrites_host: bool,
 }
 
@@ -53,17 +50,15 @@ impl<'a> Linked<'a> {
         if !is_routable(planner, name) {
             return None;
         }
-        let query = ConfigQuery::ProxyDefaults { service: name.into(), upstreams: Vec::new() };
-        let defaults = planner.json(format_args!("the defaults of {name:?}"), Input::Config(query));
-        let resolver = planner.entry("service-resolver", name)?;
+        let defaults = planner.defaults(format_args!("the defaults of {name:?}"), name);
+        let resolver = Resolver::from_api(&planner.entry("service-resolver", name)?);
         let defaults = defaults?;
         let listed_as = if link.has("FromWildcard") { "*" } else { name };
         let listed = entry.items("Services").iter().find(|service| service.text("Name") == listed_as);
         Some(Self {
             name,
             link,
-            settings: quorate_json::value(merge_defaults(&defaults.to_string(), "{}")).unwrap_or_default(),
-            destination: defaults["Service"]["Destination"].clone(),
+            defaults,
             resolver,
             rewrites_host: listed.is_none_or(|service| !service.has("DisableAutoHostRewrite")),
         })
@@ -71,7 +66,7 @@ impl<'a> Linked<'a> {
 
     /// Adds its resources, and its filter chains by server name. Without the permissions of a sidecar, it gets none.
     fn plan(&self, planner: &mut Planner<'_>, proxy: &Proxy<'_>, chains: &mut BTreeMap<String, Value>) {
-        let guard = Guard::plan(planner, proxy, self.name, &self.settings);
+        let guard = Guard::plan(planner, proxy, self.name, &self.defaults.proxy);
         match guard.callers {
             Err(Unreadable::Refused(_)) => return,
             Err(Unreadable::NotYet) => return planner.miss(),
@@ -91,13 +86,13 @@ impl<'a> Linked<'a> {
         let is_free =
             |planner: &Planner<'_>, name: &String| !planner.plan.drafts.contains_key(&(Kind::Cluster, name.clone()));
         let mut names = Vec::new();
-        for (name, address) in proxy.destination_names(planner, self.name, &self.destination) {
-            if is_free(planner, &name) {
-                planner.add(Kind::Cluster, self.to_address(proxy, &name, address));
-                names.push(name);
+        if let Some(destination) = &self.defaults.destination {
+            for (name, address) in proxy.destination_names(planner, self.name, destination) {
+                if is_free(planner, &name) {
+                    planner.add(Kind::Cluster, self.to_address(proxy, &name, address, destination.port));
+                    names.push(name);
+                }
             }
-        }
-        if !self.destination.is_null() {
             return names;
         }
         for (name, group) in subsets(planner, proxy, Reach::Direct, self.name, &self.resolver) {
@@ -109,8 +104,7 @@ impl<'a> Linked<'a> {
         names
     }
 
-    fn to_address(&self, proxy: &Proxy<'_>, name: &str, address: &str) -> Value {
-        let port = u16::try_from(self.destination.int("Port")).unwrap_or_default();
+    fn to_address(&self, proxy: &Proxy<'_>, name: &str, address: &str, port: u16) -> Value {
         let host = Host { name: address.to_owned(), port, status: CheckStatus::Passing };
         let mut cluster = resolving(proxy, self.cluster(proxy, name), &[host], CheckStatus::Passing);
         if address.parse::<IpAddr>().is_ok() {
@@ -122,8 +116,8 @@ impl<'a> Linked<'a> {
     }
 
     fn cluster(&self, proxy: &Proxy<'_>, name: &str) -> Value {
-        let cluster = clusters::balanced(cluster(proxy, name, &self.resolver), &self.resolver["LoadBalancer"]);
-        let mut cluster = clusters::speaking(cluster, &self.protocol());
+        let cluster = clusters::balanced(cluster(proxy, name, &self.resolver), self.resolver.load_balancer.as_ref());
+        let mut cluster = clusters::speaking(cluster, self.protocol());
         cluster.fill("transport_socket", self.origination().unwrap_or_default());
         cluster
     }
@@ -139,25 +133,25 @@ impl<'a> Linked<'a> {
             common["validation_context"]["match_typed_subject_alt_names"] =
                 json!([{"san_type": "DNS", "matcher": {"exact": self.link["SNI"]}}]);
         }
-        if matches!(&*self.protocol(), "http2" | "grpc") {
+        if self.protocol().is_http2() {
             common["alpn_protocols"] = json!(["h2"]);
         }
         Some(tls::upstream(json!({"common_tls_context": common, "sni": self.link.text("SNI")})))
     }
 
-    fn protocol(&self) -> String {
-        Settings(&self.settings["Config"]).protocol()
+    fn protocol(&self) -> Protocol {
+        self.defaults.config.protocol.unwrap_or_default()
     }
 
     fn filter(&self, planner: &mut Planner<'_>, proxy: &Proxy<'_>, cluster: &str) -> Value {
         let statistics = format!("upstream.{}", proxy.label(self.name));
-        if !is_http(&self.protocol()) {
+        if !self.protocol().is_http() {
             return proxy.tcp_proxy(&statistics, cluster);
         }
-        let mut action = routes::to_application(cluster, Settings(&self.settings["Config"]));
+        let mut action = routes::to_application(cluster, &self.defaults.config);
         action.fill("auto_host_rewrite", self.rewrites_host.into());
-        action.fill("hash_policy", routes::hash_policies(&self.resolver["LoadBalancer"]));
+        action.fill("hash_policy", routes::hash_policies(self.resolver.load_balancer.as_ref()));
         planner.add(Kind::Routes, routes::table(cluster, routes::for_all(action)));
-        proxy.http_manager(planner, &statistics, &self.protocol(), proxy.naming_the_caller(routed_by(cluster)))
+        proxy.http_manager(planner, &statistics, self.protocol(), proxy.naming_the_caller(routed_by(cluster)))
     }
 }
