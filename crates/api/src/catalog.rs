@@ -70,7 +70,7 @@ pub struct NodeServiceList<'a> {
 #[serde(rename = "structs.RegisterRequest", rename_all = "PascalCase", default)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "Registration"))]
 pub struct Registration {
-    /// The datacenter; the agent's if empty.
+    /// The datacenter, like `?dc`. If both are given, they must agree.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub datacenter: String,
     /// A UUID for the node. With it, the node can be renamed.
@@ -104,7 +104,7 @@ pub struct Registration {
     /// Must be empty.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub peer_name: String,
-    /// Ignored: only the request's own token counts.
+    /// Must be empty, or the request's own token.
     #[serde(skip_serializing)]
     pub token: String,
     /// Ignored.
@@ -120,7 +120,7 @@ pub struct Registration {
 #[serde(rename = "struct { Address string; *structs.Alias }", rename_all = "PascalCase", default)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "Deregistration"))]
 pub struct Deregistration {
-    /// The datacenter; the agent's if empty.
+    /// The datacenter, like `?dc`. If both are given, they must agree.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub datacenter: String,
     /// The node's name.
@@ -128,16 +128,16 @@ pub struct Deregistration {
     /// Removes only this instance, with its checks.
     #[serde(rename = "ServiceID", skip_serializing_if = "String::is_empty")]
     pub service_id: String,
-    /// Removes only this check.
+    /// Removes only this check. Not together with `ServiceID`.
     #[serde(rename = "CheckID", skip_serializing_if = "String::is_empty")]
     pub check_id: String,
-    /// Ignored.
+    /// Must be empty.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub peer_name: String,
     /// Ignored.
     #[serde(skip_serializing)]
     pub address: String,
-    /// Ignored: only the request's own token counts.
+    /// Must be empty, or the request's own token.
     #[serde(skip_serializing)]
     pub token: String,
 }

@@ -54,7 +54,7 @@ pub struct HealthCheck<'a> {
     pub modify_index: u64,
 }
 
-/// How a check is run. The catalog only stores this, for outside monitors. Unknown fields are ignored.
+/// How a check is run. The catalog only stores this, for outside monitors.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(
     rename(deserialize = "struct { Interval interface {}; Timeout interface {}; \

@@ -89,7 +89,7 @@ pub struct CoordinateUpdate {
     /// The coordinate.
     #[serde(rename = "Coord")]
     pub coordinate: Option<Coordinate>,
-    /// Ignored: only the request's own token counts.
+    /// Must be empty, or the request's own token.
     #[serde(skip_serializing)]
     pub token: String,
 }

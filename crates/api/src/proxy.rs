@@ -234,7 +234,7 @@ pub struct Upstream {
     pub centrally_configured: bool,
 }
 
-/// How an instance takes part in the service mesh. Unknown fields are ignored.
+/// How an instance takes part in the service mesh.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename = "struct { *structs.Alias } loose", rename_all = "PascalCase", default)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "ServiceConnect"))]

@@ -61,12 +61,12 @@ pub struct SessionCreated<'a> {
     pub id: Cow<'a, str>,
 }
 
-/// The settings of a new session. Unknown fields are ignored.
+/// The settings of a new session.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename = "struct { LockDelay interface {}; *structs.Alias } loose", rename_all = "PascalCase", default)]
+#[serde(rename = "struct { LockDelay interface {}; *structs.Alias }", rename_all = "PascalCase", default)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "SessionCreate"))]
 pub struct SessionCreate {
-    /// Ignored.
+    /// Must be empty: the server chooses it.
     #[serde(rename = "ID", skip_serializing_if = "String::is_empty")]
     pub id: String,
     /// A human-readable name.

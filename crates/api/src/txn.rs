@@ -140,7 +140,7 @@ pub struct TxnCheckEntry {
     pub partition: String,
     /// The port that exposes it through a proxy.
     pub exposed_port: i64,
-    /// Ignored.
+    /// Must be empty.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub peer_name: String,
     /// How an outside monitor should run it.
@@ -177,11 +177,11 @@ impl TxnCheckEntry {
     }
 }
 
-/// How a check in a transaction is run. The catalog only stores this. Unknown fields are ignored.
+/// How a check in a transaction is run. The catalog only stores this.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(
     rename(deserialize = "struct { IntervalDuration interface {}; TimeoutDuration interface {}; \
-        DeregisterCriticalServiceAfterDuration interface {}; *api.Alias } loose"),
+        DeregisterCriticalServiceAfterDuration interface {}; *api.Alias }"),
     rename_all = "PascalCase",
     default
 )]

@@ -21,7 +21,7 @@ pub(crate) fn is_empty(text: &str) -> bool {
 /// What a client may write for a duration.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum DurationInput {
-    /// Nothing, or a JSON type that Consul silently ignores.
+    /// `null`. Stored data may also have a type of JSON that is no duration.
     Absent,
     /// A number; its unit depends on the field.
     Number(f64),
@@ -43,7 +43,7 @@ impl DurationInput {
 
 impl<'de> serde::Deserialize<'de> for DurationInput {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(DurationVisitor)
+        deserializer.deserialize_newtype_struct(crate::go_json::DURATION, DurationVisitor)
     }
 }
 
@@ -54,6 +54,10 @@ impl<'de> Visitor<'de> for DurationVisitor {
 
     fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("a duration")
+    }
+
+    fn visit_newtype_struct<D: Deserializer<'de>>(self, deserializer: D) -> Result<DurationInput, D::Error> {
+        deserializer.deserialize_any(self)
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<DurationInput, E> {

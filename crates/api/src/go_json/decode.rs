@@ -3,16 +3,27 @@
 use quorate_json::{RESERVED_KEY, free_form};
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
+use super::request::{self, Verdict};
 use super::text::unescaped;
-use super::{Error, names, probe, scan};
+use super::{DURATION, Error, names, probe, scan};
+
+/// Where a body comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Source {
+    /// It was accepted earlier, by Quorate or by Consul, and must be read as it was then.
+    Stored,
+    /// A user asks for it now.
+    Request,
+}
 
 /// Reads the value at `at`.
 pub(super) struct Decoder<'a> {
     body: &'a [u8],
     at: usize,
+    source: Source,
     /// The containers around the current value, outermost first.
     frames: Vec<Frame>,
-    /// Whether unknown keys are ignored here.
+    /// Whether unknown keys of stored data are ignored here.
     is_loose: bool,
     /// The Go type of the value at a position, where its visitor does not reveal it.
     named: Option<(usize, &'static str)>,
@@ -38,8 +49,8 @@ fn room(body: &[u8]) -> usize {
 }
 
 impl<'a> Decoder<'a> {
-    pub(super) fn new(value: &'a [u8]) -> Self {
-        Self { body: value, at: 0, frames: Vec::new(), is_loose: false, named: None, room: room(value) }
+    pub(super) fn new(value: &'a [u8], source: Source) -> Self {
+        Self { body: value, at: 0, source, frames: Vec::new(), is_loose: false, named: None, room: room(value) }
     }
 
     /// Counts an element of a list or a map.
@@ -238,6 +249,9 @@ impl<'de> Deserializer<'de> for &mut Decoder<'_> {
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Error> {
+        if name == DURATION && self.source == Source::Request && matches!(self.peek(), b'{' | b'[' | b't' | b'f') {
+            return Err(self.mismatch(DURATION));
+        }
         if name != free_form::NAME {
             self.named = Some((self.at, name));
         }
@@ -290,6 +304,7 @@ impl<'de> Deserializer<'de> for &mut Decoder<'_> {
         let value = visitor.visit_map(Members {
             decoder: self,
             container: name,
+            fields,
             members: members.into_iter(),
             current: Member { field: UNKNOWN, at: end },
         })?;
@@ -322,50 +337,64 @@ impl Decoder<'_> {
             self.at += 1;
             self.skip_spaces();
             let value_at = self.at;
+            let value = self.take_value()?;
             let exact = fields.iter().find(|field| **field == key);
-            match exact.or_else(|| fields.iter().find(|field| field.eq_ignore_ascii_case(&key))) {
-                Some(field) => match members.iter_mut().find(|member| member.field == *field) {
-                    Some(member) => member.at = value_at,
-                    None => members.push(Member { field, at: value_at }),
-                },
-                None if self.is_loose || has_unknown => {}
-                None => {
-                    has_unknown = true;
-                    members.push(Member { field: UNKNOWN, at: key_at });
+            let field = exact.or_else(|| fields.iter().find(|field| field.eq_ignore_ascii_case(&key)));
+            let verdict = match (self.source, field) {
+                (Source::Request, _) => request::judge(&key, value, field.is_some()),
+                (Source::Stored, Some(_)) => Verdict::Read,
+                (Source::Stored, None) if self.is_loose => Verdict::Skip,
+                (Source::Stored, None) => Verdict::Refuse,
+            };
+            if let (Verdict::Read, Some(field)) = (&verdict, field) {
+                let member = Member { field, at: value_at };
+                match members.iter_mut().find(|earlier| earlier.field == *field) {
+                    Some(earlier) => self.check_dropped(&std::mem::replace(earlier, member), value_at)?,
+                    None => members.push(member),
                 }
+            } else if verdict == Verdict::Refuse && !has_unknown {
+                has_unknown = true;
+                members.push(Member { field: UNKNOWN, at: key_at });
             }
-            self.take_value()?;
         }
-        self.drop_older_spellings(&mut members);
-        Ok(members)
+        self.without_older_spellings(members)
     }
 
     /// If a field is given in several spellings, the newest one that is not empty counts.
-    fn drop_older_spellings(&self, members: &mut Vec<Member>) {
+    fn without_older_spellings(&self, members: Vec<Member>) -> Result<Vec<Member>, Error> {
         if !members.iter().any(|member| names::age(member.field) > 0) {
-            return;
+            return Ok(members);
         }
         // The smallest counts. There are at most as many as the type has fields.
-        let rank = |member: &Member| (self.is_zero(member.at), names::age(member.field));
-        let ranks: Vec<_> = members.iter().map(|member| (member.field, rank(member))).collect();
-        members.retain(|member| {
-            let own = rank(member);
-            !ranks.iter().any(|(field, rank)| names::are_one_field(field, member.field) && *rank < own)
-        });
+        let rank = |member: &Member| (request::is_empty(self.value_at(member.at)), names::age(member.field));
+        let ranks: Vec<_> = members.iter().map(|member| (member, rank(member))).collect();
+        let mut kept = Vec::new();
+        for (member, own) in &ranks {
+            match ranks.iter().find(|(other, rank)| names::are_one_field(other.field, member.field) && rank < own) {
+                Some((newer, _)) => self.check_dropped(member, newer.at)?,
+                None => kept.push(**member),
+            }
+        }
+        Ok(kept)
     }
 
-    /// Whether the value at a position is the one that Go has if nothing is given.
-    fn is_zero(&self, at: usize) -> bool {
-        let end = scan::end_of_value(self.body, at).unwrap_or(at);
-        let is_space = |byte: &u8| matches!(byte, b' ' | b'\t' | b'\r' | b'\n');
-        let value: Vec<u8> = self.body[at..end].iter().copied().filter(|byte| !is_space(byte)).take(6).collect();
-        // Spaces count as empty.
-        let is_text = self.body.get(at + 1).is_some_and(is_space) && value == b"\"\"";
-        !is_text && [&b"null"[..], b"false", b"0", b"\"\"", b"[]", b"{}"].contains(&&*value)
+    /// In a request, a value may give way to the one at `winner` only if nothing is lost.
+    fn check_dropped(&self, dropped: &Member, winner: usize) -> Result<(), Error> {
+        let value = self.value_at(dropped.at);
+        if self.source == Source::Request && !request::is_empty(value) && value != self.value_at(winner) {
+            return Err(Error::given_twice(dropped.field));
+        }
+        Ok(())
+    }
+
+    /// The text of the value at a position.
+    fn value_at(&self, at: usize) -> &[u8] {
+        &self.body[at..scan::end_of_value(self.body, at).unwrap_or(at)]
     }
 }
 
 /// A field of an object, with the position of its value.
+#[derive(Clone, Copy)]
 struct Member {
     field: &'static str,
     at: usize,
@@ -379,6 +408,7 @@ const UNKNOWN: &str = "";
 struct Members<'d, 'a> {
     decoder: &'d mut Decoder<'a>,
     container: &'static str,
+    fields: &'static [&'static str],
     members: std::vec::IntoIter<Member>,
     current: Member,
 }
@@ -390,7 +420,7 @@ impl<'de> MapAccess<'de> for Members<'_, '_> {
         let Some(member) = self.members.next() else { return Ok(None) };
         if member.field == UNKNOWN {
             self.decoder.at = member.at;
-            return Err(Error::no_such_field(&self.decoder.take_string()?));
+            return Err(Error::no_such_field(&self.decoder.take_string()?, self.fields));
         }
         self.current = member;
         seed.deserialize(serde::de::value::StrDeserializer::new(self.current.field)).map(Some)

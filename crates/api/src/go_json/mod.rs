@@ -8,7 +8,9 @@
 //! - Unlike in Go, no map may have [`quorate_json::RESERVED_KEY`], which stops programs that read it with `serde_json`.
 //! - Errors have Go's words and name Go's types, because clients show and sometimes match them.
 //!
-//! [`from_slice`] first checks the syntax of the first value (`scan`), then runs a serde deserializer over it
+//! That is how stored data is read. [`from_request`] reads what a user asks for, and drops none of it.
+//!
+//! Each first checks the syntax of the first value (`scan`), then runs a serde deserializer over it
 //! (`decode`). Type names carry what serde can't know. A container is renamed to its Go type
 //! (`structs.RegisterRequest`). A type with its own `UnmarshalJSON` in Go is renamed to the anonymous type used there
 //! (`struct { *structs.Alias }`), followed by ` loose` if it ignores unknown keys. The names of other types are found
@@ -21,16 +23,44 @@
 mod decode;
 mod names;
 mod probe;
+mod request;
 mod scan;
 mod text;
 
 use quorate_base::quote::quote;
+use quorate_base::spelling::did_you_mean;
 use serde::de::DeserializeOwned;
+
+/// The type name of a duration, which is a text or a number.
+pub(crate) const DURATION: &str = "time.Duration";
 
 /// Parses the first JSON value in `body`.
 pub fn from_slice<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
     let value = scan::first_value(body)?;
-    quorate_json::deserialize(&mut decode::Decoder::new(value))
+    quorate_json::deserialize(&mut decode::Decoder::new(value, decode::Source::Stored))
+}
+
+/// Parses a request. Unlike with [`from_slice`], these are errors:
+///
+/// - text after the value;
+/// - a duration that is neither a text nor a number;
+/// - a field that is given twice, with different values;
+/// - an unknown key, in any type. The error suggests the nearest field. Those that some release of Consul has pass
+///   while they are empty;
+/// - a namespace or a partition other than `default`, and a peer.
+pub fn from_request<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
+    let value = scan::first_value(body)?;
+    let request = quorate_json::deserialize(&mut decode::Decoder::new(value, decode::Source::Request))?;
+    if value.len() < body.trim_ascii().len() {
+        return Err(Error::new("json: there is more text after the first value"));
+    }
+    Ok(request)
+}
+
+/// Whether a body says nothing: it has no text, or only a value such as `null` or `{}`.
+pub fn is_empty(body: &[u8]) -> bool {
+    let text = body.trim_ascii();
+    text.is_empty() || request::is_empty(text)
 }
 
 /// Why a body can't be read.
@@ -51,8 +81,15 @@ impl Error {
         Self { message: message.into(), unknown_field: None }
     }
 
-    fn no_such_field(key: &str) -> Self {
-        Self { message: format!("json: unknown field {}", quote(key)), unknown_field: Some(key.to_owned()) }
+    /// `fields` are those that may have been meant.
+    fn no_such_field(key: &str, fields: &[&str]) -> Self {
+        let others = fields.iter().copied().filter(|field| !field.eq_ignore_ascii_case(key));
+        let message = format!("json: unknown field {}{}", quote(key), did_you_mean(key, others));
+        Self { message, unknown_field: Some(key.to_owned()) }
+    }
+
+    fn given_twice(field: &str) -> Self {
+        Self::new(format!("json: the field {} is given twice, with different values", quote(field)))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::{Error, from_slice};
+use super::{Error, from_request, from_slice};
 use crate::catalog::{Deregistration, Registration, TextMap};
 use crate::coordinate::CoordinateUpdate;
 use crate::definition::AgentCheckDefinition;
@@ -22,6 +22,32 @@ fn keys_match_without_regard_to_case_and_the_last_counts() {
     assert_eq!((body.node.as_str(), body.address.as_str()), ("c", "b"));
     assert_eq!(body.node_meta, TextMap::from([("K".into(), "v".into()), ("k".into(), "w".into())]));
     assert_eq!(body.service, None);
+}
+
+#[test]
+fn a_request_loses_nothing() {
+    let session = |body: &str| from_request::<SessionCreate>(body.as_bytes()).map_err(|error| error.to_string());
+    for (body, error) in [
+        (r#"{"TLL":"10s"}"#, r#"json: unknown field "TLL"; did you mean "TTL"?"#),
+        (r#"{"NodeCheks":[]}"#, r#"json: unknown field "NodeCheks"; did you mean "NodeChecks"?"#),
+        (r#"{"Namespace":"shop"}"#, r#"json: unknown field "Namespace""#),
+        (r#"{"ServiceChecks":[{"Namespace":"shop"}]}"#, r#"json: unknown field "Namespace""#),
+        (r#"{"TTL":"10s","ttl":"20s"}"#, r#"json: the field "TTL" is given twice, with different values"#),
+        (r#"{} {"TTL":"10s"}"#, "json: there is more text after the first value"),
+        (
+            r#"{"LockDelay":["1s"]}"#,
+            "json: cannot unmarshal array into Go struct field .Alias.LockDelay of type time.Duration",
+        ),
+    ] {
+        assert_eq!(session(body), Err(error.to_owned()));
+    }
+    let harmless = r#"{"CreateIndex":0,"Namespace":"default","Partition":"","TTL":"","ttl":"10s","TTL":"10s"}"#;
+    assert_eq!(session(harmless), session(r#" {"TTL":"10s"} "#));
+
+    let check = |body: &str| from_request::<AgentCheckDefinition>(body.as_bytes());
+    assert!(check(r#"{"Args":["a"],"ScriptArgs":["b"]}"#).is_err());
+    assert_eq!(check(r#"{"Args":["a"],"ScriptArgs":null,"Script":""}"#), check(r#"{"ScriptArgs":["a"]}"#));
+    assert!(check(r#"{"Script":"/bin/true"}"#).is_err());
 }
 
 #[test]
@@ -80,7 +106,7 @@ fn durations_are_texts_or_numbers() {
         r#"{"Interval":"10s","Timeout":"5s","DeregisterCriticalServiceAfter":"1h30m0s","TTL":60000000000}"#
     );
     for (delay, seconds) in [("\"15.0s\"", 15.0), ("\"0.001s\"", 0.001), ("20", 20.0), ("5e9", 5.0), ("true", 0.0)] {
-        let body: SessionCreate = from_slice(format!(r#"{{"lockdelay":{delay},"unknown":1}}"#).as_bytes()).unwrap();
+        let body: SessionCreate = from_slice(format!(r#"{{"lockdelay":{delay}}}"#).as_bytes()).unwrap();
         let LockDelay(delay_read) = body.lock_delay.unwrap();
         assert_eq!(delay_read.0 as f64 / 1e9, seconds, "{delay}");
     }
@@ -270,7 +296,7 @@ fn an_unknown_key_is_named() {
 fn operations_of_transactions_are_read() {
     let TxnOperations(operations) = from_slice(
         br#"[{"KV":{"Verb":"set","Key":"a","Value":"YWJj"}},{},null,{"KV":{"Verb":"set","Value":[1,2]}},
-            {"check":{"verb":"set","check":{"definition":{"Interval":5,"IntervalDuration":"3s","Timeout":"2s","x":1}}}}]"#,
+            {"check":{"verb":"set","check":{"definition":{"Interval":5,"IntervalDuration":"3s","Timeout":"2s"}}}}]"#,
     )
     .unwrap();
     assert_eq!(operations[0].kv.as_ref().unwrap().value.as_ref().unwrap().0.as_ref(), b"abc");
