@@ -14,6 +14,9 @@ const PATTERN_BYTES_MAX: usize = 256 << 10;
 /// The entries on a page of an audit, as in orchestrator.
 const PAGE_ENTRIES: usize = 20;
 
+/// The value of each parameter.
+pub(crate) type Query = BTreeMap<String, String>;
+
 /// The arguments of a request, decoded.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Arguments {
@@ -25,7 +28,7 @@ pub(crate) struct Arguments {
     pub(crate) other: Option<InstanceKey>,
     /// The other placeholders of the path.
     pub(crate) segments: BTreeMap<&'static str, String>,
-    pub(crate) query: BTreeMap<String, String>,
+    pub(crate) query: Query,
 }
 
 impl Arguments {
@@ -125,12 +128,18 @@ pub(crate) fn duration_ms(text: &str) -> Result<u64, Refused> {
     duration_ms.ok_or_else(|| Refused(format!("{text:?} is no duration such as 90s, 10m, 2h, 1d or 4w")))
 }
 
-/// Reads a query. Of two parameters with one name, the first counts.
-pub(crate) fn parse_query(query: &str) -> Result<BTreeMap<String, String>, Refused> {
-    let pairs =
-        query.rsplit('&').filter(|pair| !pair.is_empty()).map(|pair| pair.split_once('=').unwrap_or((pair, "")));
+/// Reads a query.
+pub(crate) fn parse_query(text: &str) -> Result<Query, Refused> {
     let decode = |text: &str| unescape(&text.replace('+', " "));
-    pairs.map(|(name, value)| Ok((decode(name)?, decode(value)?))).collect()
+    let mut query = Query::new();
+    for pair in text.split('&').filter(|pair| !pair.is_empty()) {
+        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+        let value = decode(value)?;
+        if query.insert(decode(name)?, value.clone()).is_some_and(|earlier| earlier != value) {
+            return Err(Refused(format!("the parameter {name:?} is given twice, with different values")));
+        }
+    }
+    Ok(query)
 }
 
 /// Undoes percent-encoding. `orchestrator-client` ends whatever it encodes with a line break, which is dropped.

@@ -40,6 +40,9 @@ impl<'a> Term<'a> {
     /// The one tag that a request names, in its path or as `?tag=`.
     pub(crate) fn named_by(arguments: &'a Arguments) -> Result<Self, Refused> {
         let term = match arguments.get("name") {
+            Some(_) if arguments.parameter("tag").is_some() => {
+                return Err(Refused("name the tag in the path or as ?tag=, not both".to_owned()));
+            }
             Some(name) => Self { name, value: arguments.get("value"), is_negated: false },
             None => Self::parse(arguments.required("tag")?)?,
         };

@@ -2,13 +2,14 @@
 
 mod table;
 
+use quorate_base::spelling::did_you_mean;
 use quorate_failover::Refactoring;
 use quorate_topology::{InstanceKey, Refused};
 
 pub(crate) use table::ROUTES;
 
 use crate::answer::{Outcome, refused};
-use crate::arguments::{Arguments, parse_query, unescape};
+use crate::arguments::{Arguments, Query, parse_query, unescape};
 use crate::changes::{Edit, Operation};
 use crate::local::{Here, Plan};
 use crate::reads::Scene;
@@ -58,11 +59,27 @@ pub(crate) fn find(target: &str) -> Result<Option<(Handler, Arguments)>, Refused
         *first = first.replace("enslave", "take").replace("slave", "replica");
     }
     for (pattern, handler) in ROUTES {
-        if let Some(arguments) = fit(pattern, &segments) {
-            return Ok(Some((*handler, Arguments { query: parse_query(query)?, ..arguments? })));
+        let (path, declared) = pattern.split_once(' ').unwrap_or((pattern, ""));
+        if let Some(arguments) = fit(path, &segments) {
+            let query = declared_part(parse_query(query)?, declared, *handler)?;
+            return Ok(Some((*handler, Arguments { query, ..arguments? })));
         }
     }
     Ok(None)
+}
+
+/// The parameters that a route declares. A mutation refuses all others, and a read those that look like a typo.
+fn declared_part(mut query: Query, declared: &str, handler: Handler) -> Result<Query, Refused> {
+    let declared = Vec::from_iter(declared.split_whitespace());
+    for name in query.keys().map(String::as_str).filter(|name| !declared.contains(name)) {
+        let meant = did_you_mean(name, declared.iter().copied());
+        // orchestrator's web pages make changes through jQuery, which adds `_` so that no cache answers.
+        if handler.is_mutation() && name != "_" || !meant.is_empty() {
+            return Err(Refused(format!("this route takes no parameter {name:?}{meant}")));
+        }
+    }
+    query.retain(|name, _| declared.contains(&name.as_str()));
+    Ok(query)
 }
 
 /// The arguments in a path, if it has the shape of a pattern.

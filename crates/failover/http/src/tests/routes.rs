@@ -98,6 +98,21 @@ fn what_changes_something_is_a_mutation() {
 }
 
 #[test]
+fn no_mutation_takes_a_parameter_that_it_does_not_declare() {
+    let refusal = |target: &str| find(target).err().map(|refused| refused.0);
+    for (target, _) in targets(MUTATIONS) {
+        let joint = if target.contains('?') { '&' } else { '?' };
+        let refused = refusal(&format!("{target}{joint}dry-run"));
+        assert_eq!(refused.as_deref(), Some(r#"this route takes no parameter "dry-run""#), "{target}");
+    }
+    let misspelt = refusal("relocate-replicas/db1/3306/db2/3306?patern=db3");
+    assert_eq!(misspelt.as_deref(), Some(r#"this route takes no parameter "patern"; did you mean "pattern"?"#));
+    assert!(refusal("audit-recovery?unacknowleged=true").is_some());
+    assert!(refusal("untag-all?tag=a&tag=b").is_some());
+    assert_eq!([refusal("clusters?nocache=7"), refusal("refresh/db1/3306?_=7")], [None, None]);
+}
+
+#[test]
 fn every_read_succeeds() {
     let mut world = World::new();
     assert_eq!(world.ask("tag/db2/3306/a/b")["Code"], "OK");
@@ -120,7 +135,7 @@ fn the_other_routes_say_why_they_are_missing() {
 #[test]
 fn the_documentation_names_every_route() {
     let page = include_str!("../../../../../docs/compatibility/orchestrator.md");
-    for name in ROUTES.iter().flat_map(|(pattern, _)| pattern.split('/').next().unwrap().split('|')) {
+    for name in ROUTES.iter().flat_map(|(pattern, _)| pattern.split(['/', ' ']).next().unwrap().split('|')) {
         let is_named = ["`", "/", "[", "?"].iter().any(|end| page.contains(&format!("`{name}{end}")));
         assert!(is_named || name.starts_with("agent") || name.contains("-metrics-"), "{name}");
     }
