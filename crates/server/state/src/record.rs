@@ -90,7 +90,7 @@ pub type Format = u8;
 pub const FORMAT_FIRST: Format = 1;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 17;
+pub const FORMAT_NEWEST: Format = 18;
 
 /// The first format in which changes are recorded.
 pub const FORMAT_OF_HISTORY: Format = 16;

@@ -26,6 +26,7 @@ impl Node {
             Body::Txn(txn) => {
                 Reply::Txn(self.writes.transact(&permissions, txn, wait).await?.acl_filtered(&permissions))
             }
+            Body::DryRun(txn) => Reply::DryRun(Box::pin(self.writes.dry_run(&permissions, txn, wait)).await?.into()),
             Body::RenewSession(id) => Reply::Session(self.writes.renew(*id, wait).await?),
             Body::Fire(event) => self.pool.fire(event).await.map(|()| Reply::Done)?,
             Body::Save(consistency) => {

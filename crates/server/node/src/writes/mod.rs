@@ -10,7 +10,9 @@ pub(crate) mod config_entries;
 
 use std::sync::Arc;
 
-use quorate_protocol::{Consistency, Permissions, Proposal, Refusal, Txn, TxnAnswer, unexpected, validate};
+use quorate_protocol::{
+    Consistency, Denial, DryRun, Permissions, Proposal, Refusal, Txn, TxnAnswer, unexpected, validate,
+};
 use quorate_state::{Operation, Response, Session, SessionId};
 
 use crate::acl::Acl;
@@ -51,6 +53,25 @@ impl Writes {
     pub(crate) async fn renew(&self, id: SessionId, wait: LeaderWait) -> Result<Option<Arc<Session>>, Refusal> {
         self.role.lead(wait).await?;
         Ok(self.store.renew_session(id))
+    }
+
+    /// Says what a transaction would change. That takes the permissions of the transaction itself.
+    pub(crate) async fn dry_run(
+        &self,
+        permissions: &Permissions,
+        txn: &Txn,
+        wait: LeaderWait,
+    ) -> Result<DryRun, Refusal> {
+        if let Some(denied) = self.acl.denied_steps(permissions, &txn.operations).into_iter().next() {
+            return Err(Refusal::Denied(Denial::Other(denied.reason)));
+        }
+        txn.operations.iter().try_for_each(validate::step).map_err(Refusal::Other)?;
+        self.role.lead(wait).await?;
+        let now_ms = self.role.require_server()?.timestamp()?.now_ms;
+        let state = self.store.snapshot();
+        let txn = txn.clone();
+        let permissions = permissions.clone();
+        self.workers.run(move || DryRun::of(&txn, &state, now_ms, &permissions)).await
     }
 
     /// A transaction that only reads doesn't go through the log.

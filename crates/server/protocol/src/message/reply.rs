@@ -7,6 +7,7 @@ use tokio::sync::mpsc;
 use super::plain::{NEVER_SENT, put_hint, take_hint};
 use crate::certificates::Grant;
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
+use crate::dry_run::{DryRun, EntryKind, PlannedChange};
 use crate::events::EventList;
 use crate::freshness::Freshness;
 use crate::permissions::Holder;
@@ -37,6 +38,7 @@ wire_enum!(Reply {
     19 = Configured(outcome) since 9,
     20 = Doctor(reply) since 14,
     21 = History(outcome, freshness) since 16,
+    22 = DryRun(outcome) since 18,
     30 = AuthUrl(url) since 5,
     40 = Roots(roots) since 5,
     41 = Grant(grant) since 5,
@@ -82,6 +84,9 @@ wire_struct!(Holder { accessor, expires_ms, rules, allows_by_default });
 wire_struct!(Grant { certificate, roots, configuration, token });
 wire_struct!(EventList { index, events, is_filtered since 5 else false });
 wire_struct!(TxnAnswer { outcome, freshness, is_filtered since 5 else false });
+wire_struct!(DryRun { errors, changes, count });
+wire_struct!(PlannedChange { kind, action, name, node });
+wire_enum!(EntryKind { 1 = Key, 2 = Node, 3 = Service, 4 = Check, 5 = Session });
 wire_struct!(TxnError { operation, reason });
 wire_enum!(TxnResult { 1 = Key(key, entry, shown), 2 = Node(node), 3 = Service(service), 4 = Check(check) });
 wire_enum!(ValueShown { 1 = Yes, 2 = No });

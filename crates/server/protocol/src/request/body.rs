@@ -12,6 +12,7 @@ use super::{
     Limit, Login, PoolRequest, Proposal, Reply, Scope, ServiceCaRequest, StatusFreshness,
 };
 use crate::config::Configured;
+use crate::dry_run::DryRun;
 use crate::events::{Event, EventList};
 use crate::execute::Execute;
 use crate::freshness::{Consistency, Freshness};
@@ -45,6 +46,12 @@ requests! {
                 true => Rules::new(Write, WriteRate, Data, Leader, Need::Txn(txn)),
                 false => Rules::new(Idempotent, ReadRate, Data, Server(txn.consistency), Need::Txn(txn)),
             },
+        }
+        /// Says what a transaction would change. Only the leader has the time that decides about lock delays.
+        DryRun(txn: Txn) => {
+            tag: 28 since 18,
+            call: dry_run -> DryRun = Reply::DryRun(outcome) => *outcome,
+            rules: Rules::new(Idempotent, ReadRate, Data, Leader, Need::Txn(txn)),
         }
         /// Reads, and may wait for a change.
         Ask(ask: Ask) => {

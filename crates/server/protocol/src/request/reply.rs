@@ -9,6 +9,7 @@ use tokio::sync::mpsc;
 use crate::certificates::Grant;
 use crate::config::Configured;
 use crate::doctor::DoctorReply;
+use crate::dry_run::DryRun;
 use crate::error::Refusal;
 use crate::events::EventList;
 use crate::federation::FederationReply;
@@ -78,6 +79,8 @@ pub enum Reply {
     Doctor(Box<DoctorReply>),
     /// What the history says, or why it can't.
     History(Box<HistoryOutcome>, Freshness),
+    /// What a transaction would do.
+    DryRun(Box<DryRun>),
 }
 
 /// For those who pass on requests of any kind, and so have no [`Call`](super::Call).

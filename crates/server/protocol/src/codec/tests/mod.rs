@@ -85,10 +85,10 @@ fn damaged_bytes_never_panic() {
 
 #[test]
 fn a_newer_format_is_named_and_staged_records_do_not_nest() {
-    let newer = Malformed::Newer { found: 18 };
-    assert_eq!(decode_command(&[18, 0]), Err(newer));
-    assert_eq!(decode_record(&[1], 18), Err(newer));
-    let sentence = "format 18, and this Quorate reads formats up to 17; start the version of Quorate that wrote it, or \
+    let newer = Malformed::Newer { found: 19 };
+    assert_eq!(decode_command(&[19, 0]), Err(newer));
+    assert_eq!(decode_record(&[1], 19), Err(newer));
+    let sentence = "format 19, and this Quorate reads formats up to 18; start the version of Quorate that wrote it, or \
                     a later one";
     assert_eq!(newer.to_string(), sentence);
     assert_eq!(decode_record(&[11; 100_000], FORMAT_NEWEST), Err(Malformed::Tag(11)));

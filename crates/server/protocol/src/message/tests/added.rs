@@ -19,6 +19,7 @@ pub(super) fn requests(since: Format) -> Vec<(String, Request)> {
         3 => bodies_of_format_3(),
         4 => bodies_of_format_4(),
         5 => [bodies_of_format_5(), summary_queries()].concat(),
+        18 => super::dry_run::requests(),
         16 => crate::codec::tests::history::requests(),
         15 => crate::codec::tests::gateways::requests(),
         14 => super::doctor::requests(),
@@ -201,6 +202,7 @@ fn execution() -> Execution {
 /// The replies introduced in this format, by name.
 pub(super) fn replies(since: Format) -> Vec<(&'static str, Reply)> {
     match since {
+        18 => super::dry_run::replies(),
         17 => super::onsets::replies(),
         16 => crate::codec::tests::history::replies(),
         15 => Vec::new(),

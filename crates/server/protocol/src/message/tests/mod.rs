@@ -4,6 +4,7 @@
 
 mod added;
 mod doctor;
+mod dry_run;
 mod feed;
 mod inspect;
 mod onsets;
