@@ -6,35 +6,11 @@ use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use crate::filled::{Filled, MANAGEMENT, NAME, ask, configuration, manage};
 use crate::running::{Agent, RUNNING, Scratch, free_port, lines_up_to, wait_until};
-use quorate_http::Needs;
+use quorate_http::{Declaration, Needs};
 use quorate_protocol::{Access, Resource};
 use serde_json::{Value, json};
-
-const MANAGEMENT: &str = "5ec2e700-0000-4000-8000-00000000000a";
-/// The name of everything that a test creates: the node, a service, its check, a key, a session, an event and a query.
-const NAME: &str = "zebra";
-
-fn configuration(more: &str) -> String {
-    format!(
-        "-hcl=acl {{ enabled = true default_policy = \"deny\" {more} tokens {{ initial_management = \"{MANAGEMENT}\" }} }}"
-    )
-}
-
-/// The status and the body of an answer.
-fn ask(agent: &Agent, token: &str, method: &str, target: &str, body: &str) -> (u16, String) {
-    let joint = if target.contains('?') { '&' } else { '?' };
-    let mut answer = String::new();
-    agent.send(method, &format!("{target}{joint}token={token}"), body).read_to_string(&mut answer).unwrap();
-    (answer[9..12].parse().unwrap(), answer.split_once("\r\n\r\n").unwrap().1.to_owned())
-}
-
-/// The answer to a request of the operator, which must succeed.
-fn manage(agent: &Agent, method: &str, target: &str, body: Value) -> Value {
-    let (status, text) = ask(agent, MANAGEMENT, method, target, &body.to_string());
-    assert_eq!(status, 200, "{method} {target}: {text}");
-    quorate_json::from_str(&text).unwrap_or_default()
-}
 
 /// The secret of a new token with these rules.
 fn token(agent: &Agent, name: &str, rules: &str) -> String {
@@ -64,108 +40,6 @@ fn all_but(missing: Resource, access: Access) -> String {
     Resource::ALL.into_iter().filter(|resource| *resource != Resource::Intention).map(rule).collect()
 }
 
-/// One of everything, and the ids that the servers chose.
-struct Filled {
-    agent: Agent,
-    session: String,
-    query: String,
-    intention: String,
-    /// The index at which the key was written.
-    written: String,
-}
-
-impl Filled {
-    fn start() -> Self {
-        Self::start_with(&[])
-    }
-
-    fn start_with(flags: &[&str]) -> Self {
-        let agent = Agent::start_in_memory(&[&[&*format!("-node={NAME}"), &configuration("")], flags].concat());
-        manage(&agent, "PUT", "/v1/agent/service/register", Self::service());
-        wait_until("the service is in the catalog", || {
-            manage(&agent, "GET", &format!("/v1/health/checks/{NAME}"), Value::Null)[0].is_object()
-        });
-        manage(&agent, "PUT", &format!("/v1/kv/{NAME}"), json!(NAME));
-        manage(&agent, "PUT", &format!("/v1/event/fire/{NAME}"), Value::Null);
-        manage(&agent, "PUT", "/v1/coordinate/update", Self::coordinate());
-        let id = |answer: Value| answer["ID"].as_str().unwrap().to_owned();
-        let session = id(manage(&agent, "PUT", "/v1/session/create", json!({})));
-        manage(&agent, "PUT", &format!("/v1/kv/quorate-grid/{NAME}/descriptor?acquire={session}"), Value::Null);
-        let query = id(manage(&agent, "POST", "/v1/query", Self::query()));
-        let intention = id(manage(&agent, "POST", "/v1/connect/intentions", Self::intention()));
-        let written = manage(&agent, "GET", &format!("/v1/kv/{NAME}"), Value::Null)[0]["ModifyIndex"].to_string();
-        Self { agent, session, query, intention, written }
-    }
-
-    fn service() -> Value {
-        json!({ "Name": NAME, "Check": { "CheckID": NAME, "TTL": "1h", "Status": "passing" } })
-    }
-
-    fn query() -> Value {
-        json!({ "Name": NAME, "Service": { "Service": NAME } })
-    }
-
-    fn intention() -> Value {
-        json!({ "SourceName": NAME, "DestinationName": NAME, "Action": "allow" })
-    }
-
-    fn coordinate() -> Value {
-        json!({ "Node": NAME, "Coord": { "Vec": [0, 0, 0, 0, 0, 0, 0, 0], "Error": 1, "Height": 0.001 } })
-    }
-
-    /// A request that is valid on a route, and is about what exists.
-    fn request(&self, pattern: &str) -> (String, Value) {
-        const ID: &str = "11111111-1111-4111-8111-111111111111";
-        let rest = match pattern {
-            "/v1/session/destroy/" | "/v1/session/info/" | "/v1/session/renew/" => &self.session,
-            "/v1/query/" => &self.query,
-            "/v1/config/" | "/v1/history/config/" => "service-defaults/zebra",
-            "/v1/history/as-of/" => "zebra?at=0s",
-            "/v1/history/timeline" => "?kind=key",
-            "/v1/history/undo/" => &self.written,
-            "/v1/connect/intentions/" => &self.intention,
-            "/v1/connect/intentions/check" | "/v1/connect/intentions/exact" | "/v1/explain/connection" => {
-                "?source=zebra&destination=zebra"
-            }
-            "/v1/connect/intentions/match" => "?by=source&name=zebra",
-            "/v1/changes" => "?prefix=&wait=1s",
-            "/v1/search/kv" => "?q=ebr",
-            "/v1/acl/explain" => "?resource=key&access=read&accessor=00000000-0000-0000-0000-000000000002",
-            "/v1/failover/move" => "?server=a&below=b&plan=1",
-            "/v1/failover/takeover" => "?cluster=a&plan=1",
-            "/v1/failover/recovery/" | "/v1/failover/acknowledge/" => "1?comment=seen",
-            "/v1/health/state/" => "any",
-            "/v1/operator/datacenters/accept" => "?acls",
-            "/v1/operator/datacenters/merge/" => ID,
-            "/v1/operator/datacenters/promote/" | "/v1/internal/federation-state/" => "dc1",
-            "/v1/operator/datacenters/replicate/" => "zebra/?owner=dc1",
-            "/v1/internal/ui/service-topology/" => "zebra?kind=",
-            "/v1/agent/maintenance" => "?enable=true",
-            "/v1/agent/service/maintenance/" => "zebra?enable=true",
-            "/v1/acl/token/" | "/v1/acl/policy/" | "/v1/acl/role/" | "/v1/acl/binding-rule/" => ID,
-            _ if pattern.ends_with('/') => NAME,
-            _ => "",
-        };
-        let body = match pattern {
-            "/v1/agent/service/register" => Self::service(),
-            "/v1/agent/check/register" => json!({ "Name": "more", "ServiceID": NAME, "TTL": "1h" }),
-            "/v1/agent/check/update/" => json!({ "Status": "passing" }),
-            "/v1/catalog/register" | "/v1/catalog/deregister" => json!({ "Node": NAME, "Address": "10.0.0.1" }),
-            "/v1/agent/connect/authorize" => {
-                json!({ "Target": NAME, "ClientCertURI": "spiffe://a/ns/default/dc/a/svc/a" })
-            }
-            "/v1/config" => json!({ "Kind": "service-defaults", "Name": NAME }),
-            "/v1/connect/intentions" | "/v1/connect/intentions/" => Self::intention(),
-            "/v1/coordinate/update" => Self::coordinate(),
-            "/v1/operator/keyring" => json!({ "Key": "AAAAAAAAAAAAAAAAAAAAAA==" }),
-            "/v1/query" | "/v1/query/" => Self::query(),
-            "/v1/txn" => json!([{ "KV": { "Verb": "delete", "Key": NAME } }]),
-            _ => json!({}),
-        };
-        (pattern.replace('*', NAME) + rest, body)
-    }
-}
-
 /// How often an answer repeats the name that was asked for.
 fn echoes(pattern: &str) -> usize {
     usize::from(matches!(pattern, "/v1/query/*/execute" | "/v1/explain/dns/"))
@@ -176,8 +50,8 @@ fn each_route_holds_to_the_right_that_it_states() {
     let filled = Filled::start();
     let agent = &filled.agent;
     let nobody = token(agent, "nothing", "");
-    for (number, (method, pattern, needs)) in quorate_http::routes().enumerate() {
-        let (target, body) = filled.request(pattern);
+    for (number, Declaration { method, pattern, needs, .. }) in quorate_http::routes().enumerate() {
+        let (target, body) = filled.request(method, pattern);
         let send = |token: &str| ask(agent, token, method, &target, &body.to_string());
         let without = |resource, access| send(&token(agent, &number.to_string(), &all_but(resource, access)));
         match needs {
@@ -218,7 +92,7 @@ fn a_client_agent_with_laxer_acls_opens_nothing_of_the_cluster() {
         let client = Agent::start(&["-bind=127.0.0.1", &node, &data, &format!("-retry-join=127.0.0.1:{port}"), acl]);
         let configuration = |token| ask(&client, token, "GET", "/v1/operator/raft/configuration", "").0;
         wait_until("it has found the server", || configuration(MANAGEMENT) == 200);
-        for (method, pattern, needs) in quorate_http::routes() {
+        for Declaration { method, pattern, needs, .. } in quorate_http::routes() {
             let is_about_acls = pattern.starts_with("/v1/acl/");
             // These follow the agent's own configuration, as in Consul.
             let is_local = match pattern {
@@ -229,7 +103,7 @@ fn a_client_agent_with_laxer_acls_opens_nothing_of_the_cluster() {
             if is_local || needs == Needs::Nothing {
                 continue;
             }
-            let (target, body) = filled.request(pattern);
+            let (target, body) = filled.request(method, pattern);
             let (status, text) = ask(&client, "", method, &target, &body.to_string());
             let is_closed = match needs {
                 Needs::Sees(_) => text.matches(NAME).count() <= echoes(pattern),
@@ -463,7 +337,8 @@ fn the_history_shows_names_to_readers_and_old_values_to_writers() {
     // A run of changes hides neither a second author nor a deletion.
     let steps = [(&*writer, "PUT"), (&writer, "PUT"), (MANAGEMENT, "PUT"), (&writer, "DELETE"), (&writer, "PUT")];
     for (number, (token, method)) in steps.into_iter().enumerate() {
-        assert_eq!(ask(&agent, token, method, "/v1/kv/open/busy", &number.to_string()).0, 200);
+        let value = if method == "PUT" { number.to_string() } else { String::new() };
+        assert_eq!(ask(&agent, token, method, "/v1/kv/open/busy", &value).0, 200);
     }
     assert_eq!(get(&reader, "/v1/history/timeline?prefix=open/busy")["Events"].as_array().unwrap().len(), 5);
     manage(&agent, "PUT", "/v1/history/purge/", Value::Null);

@@ -17,6 +17,7 @@ use quorate_protocol::{Access, Caller, Consistency, Permissions, Refusal, Resour
 use crate::audit::Operations;
 use crate::body::RequestBody;
 use crate::encode;
+use crate::go::quote;
 use crate::options::Options;
 use crate::path;
 use crate::query::Parameters;
@@ -37,14 +38,12 @@ pub(crate) struct Call {
     pub(crate) body: RequestBody,
     /// Where the raw path continues after the route's pattern.
     pub(crate) rest_at: usize,
+    /// Those that its route declares.
     pub(crate) parameters: Parameters,
 }
 
 /// The header with the client's token.
 const TOKEN: HeaderName = HeaderName::from_static("x-consul-token");
-/// Headers of Consul Enterprise.
-const NAMESPACE: HeaderName = HeaderName::from_static("x-consul-namespace");
-const PARTITION: HeaderName = HeaderName::from_static("x-consul-partition");
 
 /// The token in an `Authorization` header. Other schemes are meant for proxies, and have none.
 fn bearer_token(header: &[u8]) -> &[u8] {
@@ -109,10 +108,6 @@ impl Call {
     /// Encodes a value the way this request wants it.
     pub(crate) fn json<T: serde::Serialize + ?Sized>(&self, value: &T) -> Reply {
         reply::json(encode::json(value, self.pretty()))
-    }
-
-    fn header(&self, name: HeaderName) -> &[u8] {
-        first_value(&self.head.headers, name)
     }
 
     /// The token that the client sent.
@@ -211,6 +206,22 @@ impl Call {
         Some(self.parameters.first("dc")).filter(|name| self.server.node.is_remote(name)).map(Into::into)
     }
 
+    /// The datacenter of a write whose body may name one, and may have a token. Both must agree with the request's.
+    pub(crate) fn datacenter_with_body(&self, datacenter: &str, token: &str) -> Result<String, Refused> {
+        if !token.is_empty() && token != self.token() {
+            return Err(Refused::bad_request("The Token in the body is not that of the request; use X-Consul-Token"));
+        }
+        match &*self.parameters.first("dc") {
+            "" => Ok(datacenter.to_owned()),
+            named if datacenter.is_empty() || datacenter == named => Ok(named.to_owned()),
+            named => Err(Refused::bad_request(format!(
+                "The body is for the datacenter {}, but the request for {}",
+                quote(datacenter),
+                quote(named)
+            ))),
+        }
+    }
+
     /// The caller's permissions there.
     pub(crate) async fn remote_permissions(&self) -> Result<Option<Permissions>, Refused> {
         let Some(datacenter) = self.remote_datacenter() else { return Ok(None) };
@@ -278,11 +289,6 @@ impl Call {
 
     /// The options of a query about services or nodes. The agent may be configured to allow stale answers to these.
     pub(crate) fn discovery_options(&self) -> Result<Options, Refused> {
-        if !self.parameters.first("sameness-group").is_empty() {
-            return Err(Refused::bad_request(
-                r#"Invalid query parameter: "sameness-group" - Sameness groups are a Consul Enterprise feature"#,
-            ));
-        }
         Ok(self.for_discovery(self.options()?))
     }
 
@@ -294,35 +300,5 @@ impl Call {
             return options;
         }
         Options { consistency: Consistency::Stale(Some(age_max)), ..options }
-    }
-
-    /// Refuses what only Consul Enterprise has.
-    pub(crate) fn refuse_namespace(&self) -> Result<(), Refused> {
-        if !self.parameters.first("ns").is_empty() {
-            return Err(Refused::bad_request(
-                r#"Invalid query parameter: "ns" - Namespaces are a Consul Enterprise feature"#,
-            ));
-        }
-        if !self.header(NAMESPACE).is_empty() {
-            return Err(Refused::bad_request(
-                r#"Invalid header: "X-Consul-Namespace" - Namespaces are a Consul Enterprise feature"#,
-            ));
-        }
-        self.refuse_partition()
-    }
-
-    /// Refuses a request that names a partition, which only Consul Enterprise has. Namespaces are ignored.
-    pub(crate) fn refuse_partition(&self) -> Result<(), Refused> {
-        if !self.parameters.first("partition").is_empty() {
-            return Err(Refused::bad_request(
-                r#"Invalid query parameter: "partition" - Partitions are a Consul Enterprise feature"#,
-            ));
-        }
-        if !self.header(PARTITION).is_empty() {
-            return Err(Refused::bad_request(
-                r#"Invalid header: "X-Consul-Partition" - Partitions are a Consul Enterprise feature"#,
-            ));
-        }
-        Ok(())
     }
 }

@@ -2,6 +2,9 @@
 //!
 //! The order of the checks is Consul's, since it decides which of several errors a client sees: unprintable characters,
 //! a path that is not clean, an unknown path, an unreadable query, `OPTIONS` and other methods, then the route.
+//! Before its handler runs, the request is held to what the route declares.
+
+mod declaration;
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -90,21 +93,27 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
             Err(reply) => *reply,
         });
     }
-    let Admitted { route, rest_at, place, action, parameters, common } = match admit(&server, peer, &head) {
+    let Admitted { route, rest_at, place, parameters, common } = match admit(&server, peer, &head) {
         Ok(admitted) => admitted,
         Err(reply) => return Outcome::Ready(*reply),
     };
     let is_read = head.method == Method::GET;
     let answered = Answered { started: Instant::now(), route, place, peer, is_read, common };
     let held = server.node.workers().account().open(peer);
-    let mut call = Call { held, server: server.clone(), peer, head, body, rest_at, parameters: parameters.for_route() };
+    let mut call = Call { held, server: server.clone(), peer, head, body, rest_at, parameters };
     // Over HTTP/2, thousands of large heads may be waiting for their bodies.
     if let Err(error) = call.charge(head_memory_bytes(&call.head)).await {
         return Outcome::Ready(common.add_to(Refused::from(error).into_reply()));
     }
-    let outcome = match (check_own_permission(&call, route, place).await, action) {
+    let verb = &route.verbs[place];
+    let checked = match declaration::enforce(&mut call, verb).await {
+        Ok(()) => check_own_permission(&call, route, place).await,
+        refused => refused,
+    };
+    let outcome = match (checked, verb.action) {
         (Err(refused), _) => Outcome::Ready(refused.into_reply()),
         (Ok(()), Action::Ask(parse)) => ask::answer(call, &parse, common.gzip).await,
+        (Ok(()), Action::Refuse(refusal)) => Outcome::Ready(refusal(&call).into_reply()),
         (Ok(()), Action::Do(handler)) => {
             handler(call).await.unwrap_or_else(|refused| Outcome::Ready(refused.into_reply()))
         }
@@ -143,7 +152,6 @@ struct Admitted {
     /// Where the path continues after the route's pattern.
     rest_at: usize,
     place: usize,
-    action: Action,
     parameters: Parameters,
     common: CommonHeaders,
 }
@@ -164,12 +172,12 @@ fn admit(server: &Shared, peer: Peer, head: &Parts) -> Result<Admitted, Box<Repl
     }
     let parameters = Parameters::parse(head.uri.query().unwrap_or(""))
         .map_err(|_| refused(reply::empty(StatusCode::INTERNAL_SERVER_ERROR)))?;
-    let (place, action) =
-        route.action(&head.method).ok_or_else(|| refused(reply::allowed_methods(&head.method, &route.allow())))?;
+    let place =
+        route.place_of(&head.method).ok_or_else(|| refused(reply::allowed_methods(&head.method, &route.allow())))?;
     let refusal = in_force.rules.refuse_write(&head.method, peer).or_else(|| in_force.rules.pages.refuse(head));
     match refusal {
         Some(refusal) => Err(refused(refusal)),
-        None => Ok(Admitted { route, rest_at, place, action, parameters, common }),
+        None => Ok(Admitted { route, rest_at, place, parameters, common }),
     }
 }
 

@@ -11,7 +11,7 @@
 //!   it says so.
 //! - A parked query is answered when its answer changes, when the whole state is replaced, when its time is up, or when
 //!   the server stops, and for no other reason.
-//! - A route reads only parameters that `query::known` lists.
+//! - A handler sees only the parameters that its route declares. `query::admission` decides about all others.
 //! - Every text of a request reaches the audit log or the request log through `redact`.
 
 mod acl;
@@ -63,7 +63,8 @@ pub use audit::AuditSink;
 pub use local::{Hooks, Leaving, Local, LogSource, Reloading, SettingToken, Xds};
 pub use networks::{InvalidNetwork, Network};
 pub use origins::{InvalidOrigin, Origin};
-pub use routes::{Needs, described as routes};
+pub use query::declared::{Kind as ParameterKind, Parameter, Takes};
+pub use routes::{Declaration, Needs, described as routes};
 pub use rules::is_header;
 pub use server::Server;
 pub use settings::{Limits, Settings, Terms, Ui};

@@ -32,7 +32,7 @@ impl Options {
         Ok(Self { index: waiting.index, wait: waiting.wait, ..freshness })
     }
 
-    /// Reads only how long to wait, where the others are ignored.
+    /// Reads only how long to wait.
     pub(crate) fn of_waiting(parameters: &Parameters) -> Result<Self, Refused> {
         let mut options = Self { wait: Self::wait_of(parameters)?, ..Self::default() };
         if let Some(text) = &value(parameters, "index") {
@@ -47,7 +47,7 @@ impl Options {
         GoDuration::parse(&text).map(Some).map_err(|_| Refused::bad_request("Invalid wait time"))
     }
 
-    /// Reads only how fresh the answer must be, where the others are ignored.
+    /// Reads only how fresh the answer must be.
     pub(crate) fn of_freshness(parameters: &Parameters, headers: &hyper::HeaderMap) -> Result<Self, Refused> {
         let consistent = parameters.has("consistent");
         let cached = parameters.has("cached");
@@ -82,7 +82,7 @@ impl Options {
     }
 }
 
-/// The first value of an option. An empty one counts as none, but hides the values after it.
+/// The value of an option. An empty one counts as none.
 fn value<'a>(parameters: &'a Parameters, name: &str) -> Option<Cow<'a, str>> {
     Some(parameters.first_bytes(name)).filter(|bytes| !bytes.is_empty()).map(String::from_utf8_lossy)
 }
@@ -107,8 +107,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_first_value_of_an_option_counts() {
-        let parameters = Parameters::parse("index=&index=5&wait=1s&wait=2s&stale").unwrap();
+    fn an_empty_option_counts_as_none() {
+        let parameters = Parameters::parse("index=&wait=1s&stale").unwrap();
         let options = Options::of(&parameters, &hyper::HeaderMap::new()).unwrap();
         assert_eq!((options.index, options.wait), (0, Some(GoDuration::SECOND)));
         assert_eq!(options.consistency, Consistency::Stale(None));

@@ -1,6 +1,7 @@
 //! The query of a request, parsed once, the way Go's `net/url` parses it.
 
-pub(crate) mod known;
+pub(crate) mod admission;
+pub(crate) mod declared;
 
 use std::borrow::Cow;
 
@@ -9,13 +10,11 @@ use quorate_base::percent::{decode_form, encode_form};
 /// The decoded parameters of a request, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Parameters {
-    pairs: Vec<Parameter>,
-    /// Whether a route reads them.
-    is_for_route: bool,
+    pairs: Vec<Pair>,
 }
 
 /// A name and a value.
-type Parameter = (Box<[u8]>, Box<[u8]>);
+type Pair = (Box<[u8]>, Box<[u8]>);
 
 /// A query with an invalid percent escape, or with a `;`, which Go refuses because proxies disagree about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,12 +29,7 @@ impl Parameters {
             let (name, value) = at.map_or((pair, &[][..]), |at| (&pair[..at], &pair[at + 1..]));
             Ok((decoded(name)?, decoded(value)?))
         });
-        Ok(Self { pairs: pairs.collect::<Result<_, _>>()?, is_for_route: false })
-    }
-
-    /// Hands them to a route. Tests then fail if it reads a parameter that the audit log would leave out.
-    pub(crate) fn for_route(self) -> Self {
-        Self { is_for_route: true, ..self }
+        Ok(Self { pairs: pairs.collect::<Result<_, _>>()? })
     }
 
     /// Names and values in order; invalid UTF-8 becomes U+FFFD. A name without a value has an empty one.
@@ -45,7 +39,6 @@ impl Parameters {
 
     /// The values of a parameter as bytes, in order.
     pub(crate) fn values<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a [u8]> {
-        debug_assert!(!self.is_for_route || known::kind_of(name).is_some(), "add {name:?} to query/known.rs");
         self.pairs.iter().filter(move |(other, _)| **other == *name.as_bytes()).map(|(_, value)| &**value)
     }
 
@@ -64,15 +57,9 @@ impl Parameters {
         self.values(name).next().unwrap_or_default()
     }
 
-    /// Whether a parameter is present, with or without a value.
+    /// Whether a parameter is present, with or without a value. A handler sees a flag only if that is on.
     pub fn has(&self, name: &str) -> bool {
         self.values(name).next().is_some()
-    }
-
-    /// Whether a flag of a write is on. Those of reads count by their presence, as in Consul. But `recurse=false` must
-    /// not delete a tree.
-    pub fn is_on(&self, name: &str) -> bool {
-        self.has(name) && crate::go::parse_bool(&self.first(name)) != Some(false)
     }
 
     /// All parameters, sorted by name and encoded again, as Go's `Values.Encode` writes them.

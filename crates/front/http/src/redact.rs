@@ -1,6 +1,6 @@
 //! What the audit log and the request log may show of a request.
 //!
-//! Parameters are shown only if they are [known](crate::query::known), and their values only if they fit their kind.
+//! Parameters are shown only if they are [known](crate::query::admission::known) on their route, and their values only if they fit their kind.
 //! Names and other text have to be shown, so they pass through [`Redactor::text`].
 
 use quorate_node::{AgentToken, Handle};
@@ -8,7 +8,7 @@ use quorate_state::redact::{HIDDEN, Secrets};
 use uuid::Uuid;
 
 use crate::path;
-use crate::query::known::Kind;
+use crate::query::declared::Kind;
 
 /// What can follow `/v1/acl/` without a token after it. Older versions of the API put secrets there, as in
 /// `/v1/acl/info/TOKEN`, and people mistake a token's secret for its accessor.
@@ -73,10 +73,12 @@ impl<'a> Redactor<'a> {
     /// The decoded value of a parameter.
     pub(crate) fn value(&self, kind: Kind, value: &str) -> String {
         match kind {
-            Kind::Text | Kind::Texts => self.text(value),
-            Kind::Setting if is_setting(value) => self.text(value),
+            Kind::Text | Kind::Id | Kind::Words(_) => self.text(value),
+            Kind::Flag | Kind::Boolean | Kind::Number | Kind::Between(..) | Kind::Duration if is_setting(value) => {
+                self.text(value)
+            }
             Kind::Accessor if value.is_empty() || self.is_accessor(value) => value.to_owned(),
-            Kind::Setting | Kind::Accessor | Kind::Secret => HIDDEN.to_owned(),
+            _ => HIDDEN.to_owned(),
         }
     }
 
@@ -93,7 +95,7 @@ impl<'a> Redactor<'a> {
 
 /// Whether a value is empty, a truth value, a number or a duration.
 fn is_setting(value: &str) -> bool {
-    ["t", "f", "true", "false"].iter().any(|word| value.eq_ignore_ascii_case(word))
+    ["t", "f", "true", "false", "yes", "no", "on", "off"].iter().any(|word| value.eq_ignore_ascii_case(word))
         || value.chars().all(|c| c.is_ascii_digit() || "+-.nuµmsh".contains(c))
 }
 
@@ -142,10 +144,10 @@ pub(crate) mod tests {
     fn a_value_is_shown_only_if_it_fits_its_kind() {
         let shown = |kind, value| Redactor::new(&OneToken).value(kind, value);
         for value in ["", "TRUE", "17", "1m30.5s"] {
-            assert_eq!(shown(Kind::Setting, value), value);
+            assert_eq!(shown(Kind::Duration, value), value);
         }
         assert_eq!(shown(Kind::Accessor, ACCESSOR), ACCESSOR);
-        for kind in [Kind::Setting, Kind::Accessor, Kind::Secret] {
+        for kind in [Kind::Flag, Kind::Number, Kind::Accessor, Kind::Secret] {
             assert_eq!([shown(kind, "s3cret"), shown(kind, SECRET)], [HIDDEN; 2]);
         }
     }

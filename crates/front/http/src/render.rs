@@ -83,8 +83,6 @@ pub(crate) enum Form {
     /// Instances with their checks.
     Health,
     /// The error for a health query whose `?passing` is not a boolean. Consul notices only after running the query, so
-    /// this answer has query headers.
-    HealthInvalidPassing,
     /// A list of what is shared with peers, which is empty.
     MeshList,
     /// Config entries, or what follows from them.
@@ -159,7 +157,7 @@ impl Form {
             Self::MeshList | Self::Events | Self::EventsAfterReset => (false, false, false),
             Self::Config(ConfigForm::Derived) => (true, true, true),
             Self::Config(form) => (false, form == ConfigForm::Intentions, false),
-            Self::Health | Self::HealthInvalidPassing => (true, false, true),
+            Self::Health => (true, false, true),
             Self::Summary(SummaryForm::Usage) => (true, true, false),
             Self::Summary(SummaryForm::Overview) => (false, false, false),
             Self::Summary(_) | Self::Sessions | Self::Coordinates | Self::NodeCoordinate | Self::Acl(_) => {
@@ -205,7 +203,6 @@ impl Form {
                 None => Encoded::text(StatusCode::FORBIDDEN, "ACL not found"),
             },
             (Self::Summary(form), _) => form.render(answer, datacenter, meta, pretty),
-            (Self::HealthInvalidPassing, _) => Encoded::text(StatusCode::BAD_REQUEST, "Invalid value for ?passing"),
             (Self::Config(form), Answer::Json(json)) => match form.render(json, key, pretty) {
                 Ok(json) => Encoded::json(json),
                 Err(refused) => {

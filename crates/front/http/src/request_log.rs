@@ -1,13 +1,14 @@
 //! Logs each request at the level DEBUG, without the secrets in its URL.
 
-use hyper::{Request, StatusCode, Uri};
+use hyper::{Method, Request, StatusCode, Uri};
 use quorate_state::redact::HIDDEN;
 use tokio::time::Instant;
 
 use crate::query::Parameters;
-use crate::query::known::kind_of;
+use crate::query::admission::known;
+use crate::query::declared::Takes;
 use crate::redact::{Redactor, Tokens};
-use crate::routes::pattern_length;
+use crate::routes::{self, pattern_length};
 use crate::stream::{ClientAddress, Peer};
 
 /// The longest name of an unknown parameter that is shown. Generated secrets are longer, or have digits.
@@ -27,7 +28,7 @@ impl RequestLog {
         tracing::enabled!(tracing::Level::DEBUG).then(|| {
             let redactor = Redactor::new(tokens);
             let method = redactor.text(request.method().as_str());
-            Self { started: Instant::now(), method, url: redacted(request.uri(), &redactor), peer }
+            Self { started: Instant::now(), method, url: redacted(request.method(), request.uri(), &redactor), peer }
         })
     }
 
@@ -40,23 +41,24 @@ impl RequestLog {
 }
 
 /// The path and query of a request as they were sent, except for secrets and what may be one.
-fn redacted(uri: &Uri, redactor: &Redactor<'_>) -> String {
+fn redacted(method: &Method, uri: &Uri, redactor: &Redactor<'_>) -> String {
     let path = redactor.path(uri.path(), pattern_length);
     let Some(query) = uri.query() else { return path };
-    let pairs = query.split('&').map(|pair| redacted_pair(pair, redactor).unwrap_or_else(|| HIDDEN.to_owned()));
+    let takes = routes::takes(method, uri.path());
+    let pairs = query.split('&').map(|pair| redacted_pair(pair, takes, redactor).unwrap_or_else(|| HIDDEN.to_owned()));
     format!("{path}?{}", Vec::from_iter(pairs).join("&"))
 }
 
-fn redacted_pair(pair: &str, redactor: &Redactor<'_>) -> Option<String> {
+fn redacted_pair(pair: &str, takes: &Takes, redactor: &Redactor<'_>) -> Option<String> {
     let parsed = Parameters::parse(pair).ok()?;
     let Some((name, value)) = parsed.iter().next() else { return Some(String::new()) };
-    let Some(kind) = kind_of(&name) else {
+    let Some(parameter) = known(takes, name.as_bytes()) else {
         // A misspelt name helps to find a client's bug.
         let is_word = name.len() <= WORD_BYTES_MAX && name.chars().all(|c| c.is_ascii_alphabetic() || "-_".contains(c));
         let equals = if value.is_empty() { String::new() } else { format!("={HIDDEN}") };
         return is_word.then(|| redactor.text(&name) + &equals);
     };
-    let shown = redactor.value(kind, &value);
+    let shown = redactor.value(parameter.kind, &value);
     Some(if shown == value { pair.to_owned() } else { format!("{name}={shown}") })
 }
 
@@ -86,7 +88,7 @@ mod tests {
             ("/v1/acl/list", "/v1/acl/list"),
             ("/v1/acl/policy/name/x", "/v1/acl/policy/name/x"),
         ] {
-            assert_eq!(redacted(&url.parse().unwrap(), &Redactor::new(&OneToken)), shown, "{url}");
+            assert_eq!(redacted(&Method::GET, &url.parse().unwrap(), &Redactor::new(&OneToken)), shown, "{url}");
         }
     }
 }

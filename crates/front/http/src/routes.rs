@@ -26,6 +26,7 @@ mod config;
 mod coordinate;
 mod datacenters;
 mod doctor;
+mod dry_run;
 mod envoys;
 mod event;
 mod explain_connection;
@@ -43,6 +44,7 @@ mod mesh;
 mod migration;
 mod narrowing;
 mod openapi;
+mod parameters;
 mod pool;
 mod query;
 mod raft;
@@ -55,6 +57,7 @@ mod summary;
 mod table;
 mod txn;
 mod upgrade;
+mod verb;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -65,8 +68,10 @@ use quorate_base::account::NoRoom;
 use quorate_protocol::{Access, ProposeError, RateLimited, ReadError, Refusal, Resource, calls};
 use quorate_state::{Operation, Response};
 
+pub(crate) use self::verb::Verb;
 use crate::ask::Ask;
 use crate::call::Call;
+use crate::query::declared::Takes;
 use crate::reply::{Outcome, Refused};
 
 /// The future of a handler.
@@ -77,6 +82,8 @@ pub(crate) type HandlerFuture = Pin<Box<dyn Future<Output = Result<Outcome, Refu
 pub(crate) enum Action {
     /// The request is a query about the state.
     Ask(fn(&Call) -> Result<Ask, Refused>),
+    /// It is refused, whatever it says.
+    Refuse(fn(&Call) -> Refused),
     /// Anything else.
     Do(fn(Call) -> HandlerFuture),
 }
@@ -97,16 +104,6 @@ pub enum Needs {
     Cluster(Resource, Access),
 }
 
-/// What a route does for a method, and the permission that the client needs.
-pub(crate) struct Verb {
-    /// The method.
-    pub(crate) method: Method,
-    /// The permission.
-    pub(crate) needs: Needs,
-    /// What to do.
-    pub(crate) action: Action,
-}
-
 /// A route.
 pub(crate) struct Route {
     /// The path; with a slash at the end, all paths below it.
@@ -120,10 +117,9 @@ pub(crate) struct Route {
 }
 
 impl Route {
-    /// What to do for a method, with the index of the method.
-    pub(crate) fn action(&self, method: &Method) -> Option<(usize, Action)> {
-        let place = self.verbs.iter().position(|verb| verb.method == *method)?;
-        Some((place, self.verbs[place].action))
+    /// The index of a method in `verbs`.
+    pub(crate) fn place_of(&self, method: &Method) -> Option<usize> {
+        self.verbs.iter().position(|verb| verb.method == *method)
     }
 
     /// The value of `Allow`.
@@ -134,7 +130,7 @@ impl Route {
 
 /// All routes, sorted by pattern.
 static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
-    let mut entries: Vec<_> = table::entries().chain(failover::ENTRIES.iter().copied()).collect();
+    let mut entries: Vec<_> = table::entries().collect();
     entries.sort_by_key(|(pattern, _)| *pattern);
     let numbered = entries.into_iter().enumerate();
     numbered
@@ -156,9 +152,35 @@ pub(crate) fn all() -> &'static [Route] {
     &ROUTES
 }
 
-/// Each method and pattern that is served, with the permission that it needs.
-pub fn described() -> impl Iterator<Item = (&'static str, &'static str, Needs)> {
-    all().iter().flat_map(|route| route.verbs.iter().map(|verb| (verb.method.as_str(), route.pattern, verb.needs)))
+/// One method of a route, as it is declared.
+#[derive(Clone, Copy, Debug)]
+pub struct Declaration {
+    /// The method.
+    pub method: &'static str,
+    /// The path; with a slash at the end, all paths below it.
+    pub pattern: &'static str,
+    /// The permission that a client needs.
+    pub needs: Needs,
+    /// What it takes; `None` if it refuses every request.
+    pub takes: Option<Takes>,
+}
+
+/// All methods of all routes.
+pub fn described() -> impl Iterator<Item = Declaration> {
+    all().iter().flat_map(|route| {
+        route.verbs.iter().map(|verb| Declaration {
+            method: verb.method.as_str(),
+            pattern: route.pattern,
+            needs: verb.needs,
+            takes: (!matches!(verb.action, Action::Refuse(_))).then_some(verb.takes),
+        })
+    })
+}
+
+/// What the route of a request takes. Without a route, that is what every route takes.
+pub(crate) fn takes(method: &Method, path: &str) -> &'static Takes {
+    let Found::Route(route, _) = find(path) else { return &Takes::NOTHING };
+    route.place_of(method).map_or(&Takes::NOTHING, |place| &route.verbs[place].takes)
 }
 
 /// What a path leads to.

@@ -222,7 +222,7 @@ async fn bad_requests_are_explained() {
         ("prefix=a&wait=soon", "Invalid wait time"),
         ("prefix=a&stale&consistent", "conflicting"),
         ("prefix=a&dc=*", "one stream for each datacenter"),
-        ("service=a&near=b", "?near is not supported"),
+        ("service=a&near=b", "does not take the query parameter \"near\""),
         ("service=a&passing=maybe", "Invalid value for ?passing"),
         ("service=a&filter=Nothing%20==%201", "Nothing"),
         (too_many.as_str(), "1 to 1024"),

@@ -140,7 +140,8 @@ macro_rules! conversations {
 }
 
 conversations!(
-    common, kv, session, catalog, health, mesh, txn, event, agent, coordinate, autopilot, cluster, query, summary
+    common, kv, session, catalog, health, mesh, txn, event, agent, coordinate, autopilot, cluster, query, summary,
+    strict, dry_run
 );
 
 /// Terms that let the web pages of two origins use the API.

@@ -54,7 +54,7 @@ async fn a_request_that_starts_after_a_parked_one_stays_complete() {
     assert!(client.is_quiet(Duration::from_millis(150)).await);
     assert_eq!(other.ask("PUT /v1/kv/a", b"2").await.status, "200 OK");
     assert_eq!(client.answer(false).await.status, "200 OK");
-    client.send_raw(b"eys=\"> HTTP/1.1\r\nHost: test\r\n\r\n").await;
+    client.send_raw(b"eys&x=\"> HTTP/1.1\r\nHost: test\r\n\r\n").await;
     assert_eq!(client.answer(false).await.text(), "[\"b\\\"\\u003cc\"]");
 }
 
@@ -120,15 +120,15 @@ async fn a_client_that_closes_its_sending_side_gets_its_answer_unless_parked() {
 
 /// Python's `http.client` sends head and body like this, and then another request on the same connection.
 #[tokio::test]
-async fn a_body_that_a_route_ignores_does_not_end_the_connection() {
+async fn a_body_that_a_route_does_not_take_does_not_end_the_connection() {
     let running = start(settings()).await;
     let mut client = Client::connect(running.address).await;
     for (line, status) in [
-        ("PUT /v1/session/renew/11111111-2222-4333-8444-555555555555", "404"),
-        ("PUT /v1/session/destroy/11111111-2222-4333-8444-555555555555", "200"),
-        ("PUT /v1/agent/check/pass/none", "500"),
-        ("PUT /v1/agent/maintenance?enable=true", "500"),
-        ("DELETE /v1/kv/none", "200"),
+        ("PUT /v1/session/renew/11111111-2222-4333-8444-555555555555", "400"),
+        ("PUT /v1/session/destroy/11111111-2222-4333-8444-555555555555", "400"),
+        ("PUT /v1/agent/check/pass/none", "400"),
+        ("PUT /v1/agent/maintenance?enable=true", "400"),
+        ("DELETE /v1/kv/none", "400"),
         ("GET /v1/kv/none", "404"),
         ("GET /v1/kv/none?index=1000000&wait=1ms", "404"),
         ("PUT /v1/nothing", "404"),
@@ -155,10 +155,10 @@ async fn a_body_that_never_arrives_closes_the_connection_and_the_answer_says_so(
     let running = start(quick).await;
     for header in ["", "Expect: 100-continue\r\n"] {
         let mut client = Client::connect(running.address).await;
-        let head = format!("DELETE /v1/kv/a HTTP/1.1\r\nHost: test\r\nContent-Length: 6\r\n{header}\r\n");
+        let head = format!("GET /v1/kv/a HTTP/1.1\r\nHost: test\r\nContent-Length: 6\r\n{header}\r\n");
         client.send_raw(head.as_bytes()).await;
         let answer = client.answer(false).await;
-        assert_eq!((&*answer.status, answer.header("Connection")), ("200 OK", Some("close")), "{header}");
+        assert_eq!((&*answer.status, answer.header("Connection")), ("404 Not Found", Some("close")), "{header}");
         assert_eq!(client.try_answer(false).await, None);
     }
 }

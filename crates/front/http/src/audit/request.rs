@@ -10,7 +10,8 @@ use quorate_base::percent::{self, AsciiSet};
 use serde::Serialize;
 
 use crate::query::Parameters;
-use crate::query::known::{Kind, kind_of};
+use crate::query::admission::known;
+use crate::query::declared::{Kind, Takes};
 use crate::redact::{PatternLength, Redactor, Tokens};
 
 /// A longer path is cut. With the next two limits, this keeps a few huge requests from filling the log's queue.
@@ -41,7 +42,7 @@ pub(crate) struct AuditedRequest {
     /// The further values of those of which all count.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     repeated_params: BTreeMap<String, Vec<String>>,
-    /// How many parameters no route reads. Even their names may be secrets.
+    /// How many parameters the route does not take. Even their names may be secrets.
     #[serde(skip_serializing_if = "is_zero")]
     unknown_params: usize,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -54,6 +55,7 @@ impl AuditedRequest {
     pub(crate) fn new<B>(
         request: &Request<B>,
         parameters: &Parameters,
+        takes: &Takes,
         from: Option<SocketAddr>,
         tokens: &dyn Tokens,
         pattern_length: PatternLength,
@@ -74,21 +76,23 @@ impl AuditedRequest {
             this.headers.insert(name, value);
         }
         for (name, value) in parameters.iter() {
-            this.add_parameter(&redactor, &name, &value);
+            this.add_parameter(&redactor, takes, &name, &value);
         }
         this
     }
 
-    fn add_parameter(&mut self, redactor: &Redactor<'_>, name: &str, value: &str) {
-        let Some(kind) = kind_of(name) else {
+    fn add_parameter(&mut self, redactor: &Redactor<'_>, takes: &Takes, name: &str, value: &str) {
+        let Some(parameter) = known(takes, name.as_bytes()) else {
             self.unknown_params += 1;
             return;
         };
+        let kind = parameter.kind;
         if !self.query_params.contains_key(name) {
-            let value = if kind == Kind::Setting { without_leading_zeros(value) } else { value };
+            let is_number = matches!(kind, Kind::Number | Kind::Between(..) | Kind::Duration);
+            let value = if is_number { without_leading_zeros(value) } else { value };
             let shown = self.cut(&redactor.value(kind, value), TEXT_BYTES_MAX);
             self.query_params.insert(name.to_owned(), shown);
-        } else if kind == Kind::Texts {
+        } else if parameter.is_repeated {
             if self.repeated_params.get(name).is_some_and(|values| values.len() + 1 >= VALUES_MAX) {
                 self.truncated = true;
                 return;

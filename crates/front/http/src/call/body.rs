@@ -22,11 +22,6 @@ impl Call {
         self.head.headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
     }
 
-    /// Whether the client announced a body that is not empty. Some routes ignore a body of unknown length.
-    pub(crate) fn has_sized_body(&self) -> bool {
-        self.content_length().is_some_and(|length| length > 0)
-    }
-
     /// Reads the body. One that is too large is refused by its announced length before anything is kept, or else as
     /// soon as it has grown too large.
     ///
@@ -74,10 +69,19 @@ impl Call {
         failed: &'static str,
     ) -> Result<T, Refused> {
         let body = self.take_json_body().await?;
-        let decode = move |body: &[u8]| {
-            go_json::from_slice(body).map_err(|error| Refused::bad_request(format!("{failed}: {error}")))
-        };
-        self.server.decode(body, decode).await
+        self.server.decode(body, move |body| decoded(body, failed)).await
+    }
+
+    /// Reads and decodes a JSON body that may be left out.
+    pub(crate) async fn take_decoded_or_default<T: DeserializeOwned + Default + Send + 'static>(
+        &mut self,
+        failed: &'static str,
+    ) -> Result<T, Refused> {
+        let body = self.take_json_body().await?;
+        if body.is_empty() {
+            return Ok(T::default());
+        }
+        self.server.decode(body, move |body| decoded(body, failed)).await
     }
 
     /// Reads and decodes a JSON body. If it has a `Namespace` field, the error says that this needs Consul Enterprise.
@@ -100,9 +104,13 @@ fn too_large(announced: Option<u64>, bytes_max: usize, setting: Option<&str>) ->
     })
 }
 
+fn decoded<T: DeserializeOwned>(body: &[u8], failed: &str) -> Result<T, Refused> {
+    go_json::from_request(body).map_err(|error| Refused::bad_request(format!("{failed}: {error}")))
+}
+
 /// Decodes a body. If it names a namespace, the error says why that field is unknown.
 pub(crate) fn without_namespace<T: DeserializeOwned>(body: &[u8], failed: &str) -> Result<T, Refused> {
-    go_json::from_slice(body).map_err(|error| {
+    go_json::from_request(body).map_err(|error| {
         let is_namespace = error.unknown_field() == Some("Namespace");
         let edition = if is_namespace { " - Namespaces are a Consul Enterprise feature" } else { "" };
         Refused::bad_request(format!("{failed}: {error}{edition}"))

@@ -12,7 +12,7 @@ use crate::call::{caller_with, token_of};
 use crate::dispatch;
 use crate::query::Parameters;
 use crate::reply::Outcome;
-use crate::routes::pattern_length;
+use crate::routes::{self, pattern_length};
 use crate::shared::Shared;
 use crate::stream::{Peer, Stream};
 
@@ -37,7 +37,8 @@ pub(super) fn answer<'a>(
     let parameters = Parameters::parse(request.uri().query().unwrap_or("")).unwrap_or_default();
     let caller = caller_with(&token_of(&parameters, request.headers()), server);
     let from = peer.map(|address| SocketAddr::new(address.to_canonical(), port));
-    let audited = AuditedRequest::new(&request, &parameters, from, &server.node, pattern_length);
+    let takes = routes::takes(request.method(), request.uri().path());
+    let audited = AuditedRequest::new(&request, &parameters, takes, from, &server.node, pattern_length);
     let operations = Operations::default();
     request.extensions_mut().insert(operations.clone());
     Box::pin(async move {

@@ -42,7 +42,6 @@ fn view<'a>(services: &'a Services, entry: &'a CheckEntry, node: &'a str) -> api
 }
 
 pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let mut filtering = Filtering::of(&call, &HEALTH_CHECKS, |error| {
         // Consul leaves the introduction out if the filter parses but does not fit the fields.
         if error.is_schema_mismatch() { Refused::internal(error.reason().to_owned()) } else { error.into() }
@@ -71,19 +70,16 @@ pub(super) fn text_bytes(entry: &CheckEntry) -> usize {
 }
 
 pub(super) async fn register(mut call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let body: api::AgentCheckDefinition = call.take_decoded(DECODE_FAILED).await?;
     agent(&call).await?.register_check(body).await?;
     Ok(Outcome::empty())
 }
 
 pub(super) async fn deregister(call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     deregistered(&call, agent(&call).await?.deregister_check(&call.rest_text()).await)
 }
 
 async fn set_status(call: Call, status: CheckStatus) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let note = call.parameters.first("note").into_owned();
     agent(&call).await?.update_ttl(&call.rest_text(), status, note).await?;
     Ok(Outcome::empty())
@@ -94,7 +90,6 @@ pub(super) async fn update(mut call: Call) -> Result<Outcome, Refused> {
     let Some(status) = CheckStatus::from_word(&body.status) else {
         return Err(Refused::bad_request(format!("Invalid check status: '{}'", body.status)));
     };
-    call.refuse_namespace()?;
     agent(&call).await?.update_ttl(&call.rest_text(), status, body.output).await?;
     Ok(Outcome::empty())
 }

@@ -119,7 +119,6 @@ pub(super) async fn by_id(call: Call) -> Result<Outcome, Refused> {
     if id.is_empty() {
         return Err(Refused::internal("Missing serviceID"));
     }
-    call.refuse_namespace()?;
     let entries = agent(&call).await?.look(Machine::entries);
     if let Some(entry) = entries.services.get(&*id) {
         call.permissions().await?.require(Resource::Service, Access::Read, &entry.service.name)?;
@@ -153,7 +152,6 @@ pub(super) async fn by_name(call: Call) -> Result<Outcome, Refused> {
     if name.is_empty() {
         return Err(Refused::internal("Missing service Name"));
     }
-    call.refuse_namespace()?;
     call.permissions().await?.require(Resource::Service, Access::Read, &name)?;
     let entries = agent(&call).await?.look(Machine::entries);
     let is_long = {

@@ -59,7 +59,6 @@ impl From<AgentError> for Refused {
 }
 
 pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let mut filtering = Filtering::of(&call, &CATALOG_NODE, Refused::from).await?;
     let agent = agent(&call).await?;
     let (services, is_filtered) =
@@ -105,7 +104,6 @@ async fn found(call: &Call, services: &Services, id: &str) -> Result<(String, Re
 
 pub(super) async fn one(call: Call) -> Result<Outcome, Refused> {
     let options = Options::of_waiting(&call.parameters)?;
-    call.refuse_namespace()?;
     let agent = agent(&call).await?;
     let id = call.rest_text().into_owned();
     let seen = call.parameters.first("hash").into_owned();
@@ -145,20 +143,14 @@ pub(super) async fn one(call: Call) -> Result<Outcome, Refused> {
 }
 
 pub(super) async fn register(mut call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let body: api::ServiceDefinition = call.take_decoded(DECODE_FAILED).await?;
     parts::check_registration(&body).map_err(|problem| Refused::bad_request(format!("{DECODE_FAILED}: {problem}")))?;
-    let replace = {
-        let parameters = &call.parameters;
-        let value = parameters.first("replace-existing-checks");
-        parameters.has("replace-existing-checks") && (value.is_empty() || value == "true")
-    };
+    let replace = call.parameters.has("replace-existing-checks");
     agent(&call).await?.register_service(body, replace).await?;
     Ok(Outcome::empty())
 }
 
 pub(super) async fn deregister(call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     deregistered(&call, agent(&call).await?.deregister_service(&call.rest_text()).await)
 }
 
@@ -166,7 +158,7 @@ pub(super) async fn deregister(call: Call) -> Result<Outcome, Refused> {
 /// `?must-exist`. Otherwise Consul answered 200 up to 1.10, and programs of that time fail on a 404, while newer ones
 /// take either answer for "it is gone".
 pub(super) fn deregistered(call: &Call, outcome: Result<(), AgentError>) -> Result<Outcome, Refused> {
-    let must_exist = call.server.node.acl().config().is_some() || call.parameters.is_on("must-exist");
+    let must_exist = call.server.node.acl().config().is_some() || call.parameters.has("must-exist");
     match outcome {
         Err(AgentError::UnknownService(id) | AgentError::UnknownCheck(id)) if !must_exist && !id.is_empty() => {
             tracing::warn!(id, "nothing to deregister: this agent has no service or check with this ID");
@@ -190,7 +182,6 @@ fn enabled(call: &Call) -> Result<bool, Refused> {
 pub(super) async fn maintenance(call: Call) -> Result<Outcome, Refused> {
     let id = call.named("Missing service ID")?;
     let enable = enabled(&call)?;
-    call.refuse_namespace()?;
     let reason = call.parameters.first("reason").into_owned();
     agent(&call).await?.service_maintenance(&id, enable.then_some(&reason)).await?;
     Ok(Outcome::empty())

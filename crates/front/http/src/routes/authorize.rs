@@ -28,7 +28,6 @@ pub(super) struct Connection {
 }
 
 pub(super) async fn authorize(mut call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let Connection { target, uri, .. } = call.take_decoded(DECODE_FAILED).await?;
     if target.is_empty() {
         return Err(Refused::bad_request("Target service must be specified"));

@@ -60,7 +60,6 @@ type Known = (ServerHealth, Option<PoolMember>);
 
 /// The health of the cluster and of each server.
 async fn servers(call: &Call) -> Result<(ClusterHealth, Vec<Known>), Refused> {
-    call.options()?;
     let servers = call.ask(calls::servers()).await?;
     let together = ClusterHealth::of(&servers);
     let mut known = Vec::new();

@@ -9,7 +9,6 @@ use crate::ask::Ask;
 use crate::call::Call;
 use crate::catalog_log::Line;
 use crate::measure::{Timer, Timers};
-use crate::options::Options;
 use crate::render::Form;
 use crate::reply::{self, Outcome, Refused};
 
@@ -17,21 +16,18 @@ pub(super) const SERVICE: Action = Action::Ask(|call| ask_service(call, Reach::D
 pub(super) const CONNECT: Action = Action::Ask(|call| ask_service(call, Reach::Mesh));
 
 pub(super) fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
-    call.refuse_partition()?;
     let options = call.discovery_options()?;
     let query = Query::Nodes { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
     Ok(Ask { query, options, form: Form::Nodes })
 }
 
 pub(super) fn ask_services(call: &Call) -> Result<Ask, Refused> {
-    call.refuse_namespace()?;
     let options = call.discovery_options()?;
     let query = Query::Services { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
     Ok(Ask { query, options, form: Form::Services })
 }
 
 fn ask_service(call: &Call, reach: Reach) -> Result<Ask, Refused> {
-    call.refuse_namespace()?;
     let options = call.discovery_options()?;
     let service = call.named("Missing service name")?.into();
     let tags = narrowing::tags(call)?;
@@ -54,21 +50,21 @@ pub(super) fn ask_node_services(call: &Call) -> Result<Ask, Refused> {
 }
 
 fn ask_services_of_node(call: &Call, form: Form) -> Result<Ask, Refused> {
-    call.refuse_namespace()?;
     let options = call.discovery_options()?;
     let node = call.named("Missing node name")?.into();
     Ok(Ask { query: Query::NodeServices { node, filter: narrowing::filter(call) }, options, form })
 }
 
 pub(super) async fn register(mut call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
-    let read = |body: api::Registration| {
-        if !body.peer_name.is_empty() {
-            return Err(Refused::internal("cannot register requests with PeerName in them"));
+    let read =
+        |body: api::Registration| Ok((body.datacenter.clone(), body.token.clone(), registration::registration(body)?));
+    let (datacenter, token, mut registration) = registration::decode(&mut call, read).await?;
+    for (key, value) in narrowing::node_meta(&call)?.0 {
+        if *registration.node.meta.entry(key).or_insert_with(|| value.clone()) != value {
+            return Err(Refused::bad_request("node-meta and NodeMeta have different values for one key"));
         }
-        Ok((body.datacenter.clone(), registration::registration(body)?))
-    };
-    let (datacenter, registration) = registration::decode(&mut call, read).await?;
+    }
+    let datacenter = call.datacenter_with_body(&datacenter, &token)?;
     let line = Line::of(&registration);
     let operation = Operation::Register(Box::new(registration));
     let outcome = propose(&call, &datacenter, operation, |timers| &timers.catalog_register).await?;
@@ -79,9 +75,12 @@ pub(super) async fn register(mut call: Call) -> Result<Outcome, Refused> {
 }
 
 pub(super) async fn deregister(mut call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let body: api::Deregistration = registration::decode(&mut call, Ok).await?;
-    let api::Deregistration { datacenter, node, service_id, check_id, .. } = body;
+    let api::Deregistration { datacenter, node, service_id, check_id, token, .. } = body;
+    let datacenter = call.datacenter_with_body(&datacenter, &token)?;
+    if !service_id.is_empty() && !check_id.is_empty() {
+        return Err(Refused::bad_request("Give either ServiceID or CheckID, not both"));
+    }
     let what = quorate_state::Deregistration { node, service_id, check_id };
     let operation = Operation::Deregister(what.clone());
     let outcome = propose(&call, &datacenter, operation, |timers| &timers.catalog_deregister).await?;
@@ -101,9 +100,8 @@ async fn propose(
 }
 
 pub(super) async fn datacenters(call: Call) -> Result<Outcome, Refused> {
-    let options = Options::of_freshness(&call.parameters, &call.head.headers)?;
     let mut reply = call.json(&call.datacenters().await?);
-    if options.cached {
+    if call.parameters.has("cached") {
         reply::show_cache(&mut reply, Some(0));
     }
     Ok(Outcome::Ready(reply))

@@ -19,7 +19,6 @@ const OVERRIDES_BYTES_MAX: usize = 4 << 10;
 
 pub(super) fn query(call: &Call, query: ConfigQuery, form: ConfigForm) -> Result<Ask, Refused> {
     let options = call.options()?;
-    call.refuse_namespace()?;
     Ok(Ask { query: query.into(), options, form: Form::Config(form) })
 }
 
@@ -29,7 +28,6 @@ pub(super) async fn write(
     request: ConfigRequest,
     show: fn(&Configured) -> Value,
 ) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     call.server.requests.increment();
     let done = call.ask(calls::configure(request.into())).await?;
     let mut reply = call.json(&show(&done));
@@ -47,6 +45,9 @@ pub(super) fn is_done(done: &Configured) -> Value {
 pub(super) fn get(call: &Call) -> Result<Ask, Refused> {
     let rest = call.rest_text();
     if let Some((kind, name)) = rest.split_once('/') {
+        if !call.parameters.first("filter").is_empty() {
+            return Err(Refused::bad_request("A filter needs a list; leave out the name of the entry"));
+        }
         return query(call, ConfigQuery::Entry { kind: kind.into(), name: name.into() }, ConfigForm::Entry);
     }
     query(

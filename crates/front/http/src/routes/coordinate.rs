@@ -17,13 +17,11 @@ const WIDE_AREA: &str = "wan";
 
 pub(super) fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
-    call.refuse_partition()?;
     Ok(Ask { query: Query::Coordinates(segment(call)), options, form: Form::Coordinates })
 }
 
 pub(super) fn ask_node(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
-    call.refuse_partition()?;
     let query = Query::NodeCoordinate { node: call.rest_text().into(), segment: segment(call) };
     Ok(Ask { query, options, form: Form::NodeCoordinate })
 }
@@ -73,11 +71,7 @@ async fn coordinate_of(call: &Call, node: &str) -> Result<Option<api::Coordinate
 
 pub(super) async fn update(mut call: Call) -> Result<Outcome, Refused> {
     let body: api::CoordinateUpdate = call.take_decoded(DECODE_FAILED).await?;
-    call.refuse_namespace()?;
-    let datacenter = match call.parameters.first("dc") {
-        dc if dc.is_empty() => body.datacenter,
-        dc => dc.into_owned(),
-    };
+    let datacenter = call.datacenter_with_body(&body.datacenter, &body.token)?;
     let update = body.coordinate.ok_or("invalid coordinate").and_then(|coordinate| {
         let coordinate = coordinate.to_base().ok_or("incompatible coordinate")?;
         Ok(NodeCoordinate { node: body.node, segment: body.segment, coordinate, modified: 0 })

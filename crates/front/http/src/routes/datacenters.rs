@@ -14,7 +14,7 @@ use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::reply::{Outcome, Refused};
 use crate::stream::ClientAddress;
-use crate::{date, encode, go};
+use crate::{date, encode};
 
 pub(super) const REMOVE: Action = Action::Do(|call| amend(call, |call| name(call).map(Amendment::Remove)));
 pub(super) const READMIT: Action = Action::Do(|call| amend(call, |call| name(call).map(Amendment::Readmit)));
@@ -106,12 +106,16 @@ fn text(prefix: &Key) -> String {
 }
 
 pub(super) async fn promote(call: Call) -> Result<Outcome, Refused> {
-    let request = if switch(&call, "force")? { calls::force_promote() } else { calls::promote() };
+    let request = if call.parameters.has("force") { calls::force_promote() } else { calls::promote() };
     change(&call, &name(&call)?, request).await
 }
 
 pub(super) async fn accept(call: Call) -> Result<Outcome, Refused> {
-    let feed = match (switch(&call, "acls")?, switch(&call, "config-entries")?, call.parameters.first_bytes("prefix")) {
+    let feed = match (
+        call.parameters.has("acls"),
+        call.parameters.has("config-entries"),
+        call.parameters.first_bytes("prefix"),
+    ) {
         (true, false, []) => Feed::Acls,
         (false, true, []) => Feed::Config,
         (false, false, prefix @ [_, ..]) => Feed::Keys(prefix.into()),
@@ -152,12 +156,4 @@ fn name(call: &Call) -> Result<String, Refused> {
 
 fn prefix(call: &Call) -> Result<Key, Refused> {
     call.named("Missing prefix").map(|_| Key::from(&*call.rest()))
-}
-
-/// `?force=false` must not force anything.
-fn switch(call: &Call, name: &str) -> Result<bool, Refused> {
-    match &*call.parameters.first(name) {
-        "" => Ok(call.parameters.has(name)),
-        word => go::parse_bool(word).ok_or_else(|| Refused::bad_request(format!("Invalid value for ?{name}"))),
-    }
 }

@@ -3,7 +3,6 @@
 //! The index of a list is derived from the id of its last event, so indices have no order: a client waits until the
 //! index changes.
 
-use bytes::Bytes;
 use hyper::header::HeaderValue;
 use quorate_api as api;
 use quorate_protocol::{AskEvents, Event, EventList, Refusal, Served, calls};
@@ -17,10 +16,7 @@ const FORM_VERSION: u64 = 1;
 
 pub(super) async fn fire(mut call: Call) -> Result<Outcome, Refused> {
     let name = call.named("Missing name")?;
-    let payload = match call.has_sized_body() {
-        true => call.take_json_body().await?,
-        false => Bytes::new(),
-    };
+    let payload = call.take_json_body().await?;
     let parameter = |name| call.parameters.first(name).into_owned();
     let event = Event {
         id: call.server.node.host().random.uuid(),

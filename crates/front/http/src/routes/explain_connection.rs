@@ -28,7 +28,6 @@ struct Explanation<'a> {
 }
 
 pub(super) async fn explain(call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let [source, destination] = ["source", "destination"].map(|name| call.parameters.first(name));
     if source.is_empty() || destination.is_empty() {
         return Err(Refused::bad_request("source and destination must be given"));

@@ -9,7 +9,6 @@ use crate::call::Call;
 use crate::reply::{Outcome, Refused};
 
 pub(super) async fn explain(call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let service = call.named("Missing service name")?;
     let (tags, meta, filter) = Default::default();
     let query =

@@ -6,40 +6,27 @@ use std::str::FromStr;
 use bytes::Bytes;
 use hyper::StatusCode;
 use quorate_failover_http::v1::{Answered, Change, Read, Request};
-use quorate_protocol::{Access, Caller, Resource};
+use quorate_protocol::Caller;
 
-use super::table::{Entry, get, post};
-use super::{Action, HandlerFuture, Needs};
+use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::reply::{self, Outcome, Refused};
 
-const READ: Needs = Needs::To(Resource::Operator, Access::Read);
-const WRITE: Needs = Needs::To(Resource::Operator, Access::Write);
-
-pub(super) const ENTRIES: &[Entry] = &[
-    ("/v1/failover/acknowledge/", &[post(WRITE, ACKNOWLEDGE)]),
-    ("/v1/failover/cluster/", &[get(READ, CLUSTER)]),
-    ("/v1/failover/clusters", &[get(READ, CLUSTERS)]),
-    ("/v1/failover/move", &[get(READ, PLAN_MOVE), post(WRITE, MOVE)]),
-    ("/v1/failover/operation/", &[get(READ, OPERATION)]),
-    ("/v1/failover/recoveries", &[get(READ, RECOVERIES)]),
-    ("/v1/failover/recovery/", &[get(READ, RECOVERY)]),
-    ("/v1/failover/takeover", &[get(READ, PLAN_TAKEOVER), post(WRITE, TAKEOVER)]),
-];
-
-const CLUSTERS: Action = Action::Do(|call| serve(call, |_| Ok(Request::Read(Read::Clusters))));
-const CLUSTER: Action =
+pub(super) const CLUSTERS: Action = Action::Do(|call| serve(call, |_| Ok(Request::Read(Read::Clusters))));
+pub(super) const CLUSTER: Action =
     Action::Do(|call| serve(call, |call| Ok(Request::Read(Read::Cluster(call.named("Missing cluster alias")?)))));
-const PLAN_MOVE: Action = Action::Do(|call| serve(call, |call| move_of(call).map(Request::Plan)));
-const MOVE: Action = Action::Do(|call| serve(call, |call| Ok(Request::Begin(move_of(call)?, required(call, "plan")?))));
-const PLAN_TAKEOVER: Action = Action::Do(|call| serve(call, |call| takeover_of(call).map(Request::Plan)));
-const TAKEOVER: Action =
+pub(super) const PLAN_MOVE: Action = Action::Do(|call| serve(call, |call| move_of(call).map(Request::Plan)));
+pub(super) const MOVE: Action =
+    Action::Do(|call| serve(call, |call| Ok(Request::Begin(move_of(call)?, required(call, "plan")?))));
+pub(super) const PLAN_TAKEOVER: Action = Action::Do(|call| serve(call, |call| takeover_of(call).map(Request::Plan)));
+pub(super) const TAKEOVER: Action =
     Action::Do(|call| serve(call, |call| Ok(Request::Begin(takeover_of(call)?, required(call, "plan")?))));
-const OPERATION: Action =
+pub(super) const OPERATION: Action =
     Action::Do(|call| serve(call, |call| call.named("Missing operation ID").map(Request::Operation)));
-const RECOVERIES: Action = Action::Do(|call| serve(call, recoveries));
-const RECOVERY: Action = Action::Do(|call| serve(call, |call| Ok(Request::Read(Read::Recovery(recovery_id(call)?)))));
-const ACKNOWLEDGE: Action =
+pub(super) const RECOVERIES: Action = Action::Do(|call| serve(call, recoveries));
+pub(super) const RECOVERY: Action =
+    Action::Do(|call| serve(call, |call| Ok(Request::Read(Read::Recovery(recovery_id(call)?)))));
+pub(super) const ACKNOWLEDGE: Action =
     Action::Do(|call| serve(call, |call| Ok(Request::Acknowledge(recovery_id(call)?, required(call, "comment")?))));
 
 fn serve(call: Call, parse: fn(&Call) -> Result<Request, Refused>) -> HandlerFuture {

@@ -59,7 +59,6 @@ async fn subject(call: &Call) -> Result<Option<Subject>, Refused> {
 }
 
 async fn answer(call: Call, inspect: Inspect) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let (found, freshness) = call.ask(calls::inspect(inspect.into(), call.options()?.consistency)).await?;
     call.json_offloaded(freshness, move || render(&found)).await
 }

@@ -29,11 +29,7 @@ fn get(call: &Call, id: IntentionId) -> Result<Ask, Refused> {
 }
 
 pub(super) fn matching(call: &Call) -> Result<Ask, Refused> {
-    let by_source = match &*required(call, "by")? {
-        "source" => true,
-        "destination" => false,
-        _ => return Err(Refused::internal("'by' parameter must be one of 'source' or 'destination'")),
-    };
+    let by_source = required(call, "by")? == "source";
     let names: Vec<String> = call.parameters.all("name").map(Into::into).collect();
     if names.is_empty() {
         return Err(not_set("name"));
@@ -45,7 +41,6 @@ pub(super) fn matching(call: &Call) -> Result<Ask, Refused> {
 }
 
 pub(super) async fn check(call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let query = ConfigQuery::Check { source: end(&call, "source")?, destination: end(&call, "destination")? };
     if let Some(other) = call.parameters.all("source-type").find(|it| it != "consul") {
         return Err(Refused::internal(format!("unsupported SourceType: {}", quote(&*other))));
@@ -134,10 +129,10 @@ fn service(parameter: &str, text: &str) -> Result<String, Refused> {
     Err(Refused::internal(format!("{parameter} {} is invalid: {problem}", quote(text))))
 }
 
-/// A parameter that must be given once.
+/// A parameter that must be given.
 fn required(call: &Call, name: &str) -> Result<String, Refused> {
     let value = call.parameters.first(name);
-    if value.is_empty() || call.parameters.all(name).count() > 1 { Err(not_set(name)) } else { Ok(value.into()) }
+    if value.is_empty() { Err(not_set(name)) } else { Ok(value.into()) }
 }
 
 fn not_set(name: &str) -> Refused {

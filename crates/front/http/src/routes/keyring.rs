@@ -23,7 +23,7 @@ const RELAY_FACTOR_MAX: i64 = 5;
 
 pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     let relay_factor = relay_factor(&call)?;
-    let pools = ask(&call, KeyRequest::List, relay_factor, is_local_only(&call, true)?).await?;
+    let pools = ask(&call, KeyRequest::List, relay_factor, call.parameters.has("local-only")).await?;
     let counts = |(key, members): (String, usize)| (key.into(), members);
     let keyring = |PoolKeys { datacenter, is_wan, report }| {
         report.ok().map(|report| api::Keyring {
@@ -42,10 +42,12 @@ pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
 async fn change(mut call: Call, request: fn(String) -> KeyRequest) -> Result<Outcome, Refused> {
     let api::KeyringRequest { key } = call.take_decoded(DECODE_FAILED).await?;
     let relay_factor = relay_factor(&call)?;
-    let is_local_only = is_local_only(&call, false)?;
+    if call.parameters.has("local-only") {
+        return Err(Refused::bad_request("Invalid use of local-only: local-only can only be set for list requests"));
+    }
     let method = &call.head.method;
     tracing::info!(%method, client = %ClientAddress(call.peer), "change of the gossip keys requested over HTTP");
-    ask(&call, request(key), relay_factor, is_local_only).await?;
+    ask(&call, request(key), relay_factor, false).await?;
     Ok(Outcome::empty())
 }
 
@@ -60,21 +62,6 @@ fn relay_factor(call: &Call) -> Result<u8, Refused> {
         let text = format!("Invalid relay-factor: Relay factor must be in range: [0, {RELAY_FACTOR_MAX}]");
         Refused::bad_request(text)
     })
-}
-
-fn is_local_only(call: &Call, is_list: bool) -> Result<bool, Refused> {
-    let text = call.parameters.first("local-only");
-    let is_wanted = text.is_empty().then_some(false).or_else(|| go::parse_bool(&text));
-    match is_wanted {
-        None => Err(Refused::bad_request(format!(
-            "Error parsing local-only: strconv.ParseBool: parsing {}: invalid syntax",
-            go::quote(&*text)
-        ))),
-        Some(true) if !is_list => {
-            Err(Refused::bad_request("Invalid use of local-only: local-only can only be set for list requests"))
-        }
-        Some(is_wanted) => Ok(is_wanted),
-    }
 }
 
 /// Asks the members of all pools: the WAN pool, then each datacenter's. Any failure is an error.

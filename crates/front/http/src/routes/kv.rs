@@ -1,9 +1,13 @@
 //! Keys: `/v1/kv/`.
 
 use bytes::Bytes;
-use quorate_protocol::{Query, unexpected};
-use quorate_state::{Key, KeyOperation, KeyValue, KeyVerb, Operation, Refusal, Response, SessionReference};
+use hyper::StatusCode;
+use quorate_protocol::{Query, Txn, unexpected};
+use quorate_state::{
+    Key, KeyOperation, KeyValue, KeyVerb, Operation, Refusal, Response, SessionReference, TxnOperation,
+};
 
+use super::dry_run;
 use crate::ask::Ask;
 use crate::call::Call;
 use crate::go;
@@ -26,7 +30,6 @@ pub(super) fn ask(call: &Call) -> Result<Ask, Refused> {
     } else {
         (Query::Key(key), if parameters.has("raw") { Form::RawKey } else { Form::Key })
     };
-    call.refuse_namespace()?;
     Ok(Ask { query, options, form })
 }
 
@@ -53,8 +56,6 @@ fn number(call: &Call, name: &str) -> Result<Option<u64>, Refused> {
 }
 
 pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
-    call.options()?;
-    call.refuse_namespace()?;
     let key = Key::from(&*call.rest());
     if key.as_bytes().is_empty() {
         return Err(missing_key());
@@ -85,11 +86,9 @@ pub(super) async fn take_value(call: &mut Call) -> Result<Bytes, Refused> {
 }
 
 pub(super) async fn delete(call: Call) -> Result<Outcome, Refused> {
-    call.options()?;
-    call.refuse_namespace()?;
     refuse_conflict(&call, &["recurse", "cas"])?;
     let key = Key::from(&*call.rest());
-    let recurse = call.parameters.is_on("recurse");
+    let recurse = call.parameters.has("recurse");
     if key.as_bytes().is_empty() && !recurse {
         return Err(missing_key());
     }
@@ -99,7 +98,13 @@ pub(super) async fn delete(call: Call) -> Result<Outcome, Refused> {
         (None, true) => KeyVerb::DeleteTree,
         (None, false) => KeyVerb::Delete,
     };
-    let held = apply(&call, KeyOperation { key, verb }).await?;
+    let operation = KeyOperation { key, verb };
+    if call.parameters.has("dry-run") {
+        let mut txn = Txn { writes: true, ..Txn::default() };
+        txn.push(Ok(TxnOperation::Key(operation)));
+        return dry_run::answer(&call, txn, StatusCode::OK).await;
+    }
+    let held = apply(&call, operation).await?;
     Ok(Outcome::Ready(call.json(&(cas.is_none() || held))))
 }
 

@@ -13,20 +13,22 @@ use quorate_protocol::{ConfigQuery, Consistency, FilterText, Query, Refusal, cal
 use quorate_state::{Operation, Response, fold};
 use serde_json::Value;
 
-use super::{Action, HandlerFuture};
+use super::Action;
 use crate::ask::Ask;
 use crate::call::Call;
 use crate::config_form::ConfigForm;
 use crate::go::quote;
-use crate::options::Options;
 use crate::render::Form;
 use crate::reply::{Outcome, Refused};
 
 /// A route that needs peering.
-pub(super) const NO_PEERING: Action =
-    Action::Do(|_| refuse("Quorate does not serve cluster peering: peering must be enabled to use this endpoint"));
+pub(super) const NO_PEERING: Action = Action::Refuse(|_| {
+    Refused::internal("Quorate does not serve cluster peering: peering must be enabled to use this endpoint")
+});
 /// The services that are exported to peers, or imported from them.
-pub(super) const SHARED_SERVICES: Action = Action::Ask(|call| ask_for_nothing(call, call.options()?, Form::MeshList));
+pub(super) const SHARED_SERVICES: Action = Action::Ask(|call| {
+    Ok(Ask { query: Query::nothing(FilterText::default()), options: call.options()?, form: Form::MeshList })
+});
 
 /// Whether the servers of the requested datacenter are known to have `connect`.
 pub(super) async fn is_enabled(call: &Call) -> bool {
@@ -64,18 +66,8 @@ pub(super) async fn set_virtual_ips(mut call: Call) -> Result<Outcome, Refused> 
     }
 }
 
-fn refuse(text: &'static str) -> HandlerFuture {
-    Box::pin(async move { Err(Refused::internal(text)) })
-}
-
 pub(super) fn ask_gateway_services(call: &Call) -> Result<Ask, Refused> {
     let options = call.discovery_options()?;
-    call.refuse_namespace()?;
     let query = ConfigQuery::GatewayServices(call.named("Missing gateway name")?).into();
     Ok(Ask { query, options, form: Form::Config(ConfigForm::GatewayServices) })
-}
-
-fn ask_for_nothing(call: &Call, options: Options, form: Form) -> Result<Ask, Refused> {
-    call.refuse_namespace()?;
-    Ok(Ask { query: Query::nothing(FilterText::default()), options, form })
 }

@@ -64,9 +64,6 @@ pub(super) async fn finish(call: Call) -> Result<Outcome, Refused> {
 }
 
 async fn migrator(call: &Call) -> Result<Box<dyn Migrator>, Refused> {
-    if call.remote_datacenter().is_some() {
-        return Err(Refused::bad_request("A migration is directed from a server of its own datacenter"));
-    }
     let mut migrator = call.migrator().await?;
     if !call.parameters.first("join").is_empty() {
         migrator.include_pool(address(call, "join")?).await?;

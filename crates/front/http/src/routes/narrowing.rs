@@ -1,11 +1,10 @@
-//! What narrows a list down: `filter`, `node-meta`, `tag`, `passing` and `peer`.
+//! What narrows a list down: `filter`, `node-meta`, `tag` and `peer`.
 
 use std::collections::BTreeMap;
 
 use quorate_protocol::{FilterText, NODE_META_MAX, NodeMeta, TAGS_MAX, Tags};
 
 use crate::call::Call;
-use crate::go;
 use crate::reply::Refused;
 
 /// Which instances of a service are asked for.
@@ -22,27 +21,20 @@ pub(super) fn instances(call: &Call) -> Instances {
     if call.parameters.first("peer").is_empty() { Instances::Own } else { Instances::Unserved }
 }
 
-/// Whether only healthy instances are asked for; `None` if `passing` is not a boolean.
-pub(super) fn passing(call: &Call) -> Option<bool> {
-    match (call.parameters.has("passing"), &*call.parameters.first("passing")) {
-        (false, _) => Some(false),
-        (true, "") => Some(true),
-        (true, word) => go::parse_bool(word),
-    }
-}
-
 /// The filter as the client wrote it. It is parsed when the query is answered.
 pub(super) fn filter(call: &Call) -> FilterText {
     FilterText::new(call.parameters.first_bytes("filter"))
 }
 
-/// All `node-meta=KEY:VALUE`; for a repeated key, the last one counts.
+/// All `node-meta=KEY:VALUE`.
 pub(super) fn node_meta(call: &Call) -> Result<NodeMeta, Refused> {
-    let pairs = call.parameters.all("node-meta").map(|pair| {
+    let mut meta = BTreeMap::new();
+    for pair in call.parameters.all("node-meta") {
         let (key, value) = pair.split_once(':').unwrap_or((&*pair, ""));
-        (key.to_owned(), value.to_owned())
-    });
-    let meta: BTreeMap<_, _> = pairs.collect();
+        if meta.insert(key.to_owned(), value.to_owned()).is_some_and(|earlier| earlier != value) {
+            return Err(Refused::bad_request(format!("node-meta has two values for {key:?}")));
+        }
+    }
     refuse_many("node-meta", meta.len(), NODE_META_MAX)?;
     Ok(NodeMeta(meta))
 }

@@ -58,10 +58,9 @@ pub(super) fn view(member: &PoolMember) -> api::Member<'_> {
 }
 
 pub(super) async fn members(call: Call) -> Result<Outcome, Refused> {
-    call.refuse_partition()?;
     let segment = call.parameters.first("segment");
     let is_one_segment = !segment.is_empty() && segment != "_all";
-    let is_wan = !call.parameters.first("wan").is_empty();
+    let is_wan = call.parameters.has("wan");
     if is_wan && is_one_segment {
         return Err(Refused::bad_request("Cannot provide a segment with wan=true"));
     }
@@ -102,21 +101,17 @@ async fn change<R>(call: &Call, is_wan: bool, request: protocol::Call<R>, action
 }
 
 pub(super) async fn join(call: Call) -> Result<Outcome, Refused> {
-    call.refuse_partition()?;
-
     let address = call.rest_text().into_owned();
     tracing::info!(address, client = %ClientAddress(call.peer), "join requested over HTTP");
-    change(&call, !call.parameters.first("wan").is_empty(), calls::join(vec![address]), "join WAN cluster").await?;
+    change(&call, call.parameters.has("wan"), calls::join(vec![address]), "join WAN cluster").await?;
     Ok(Outcome::empty())
 }
 
 pub(super) async fn force_leave(call: Call) -> Result<Outcome, Refused> {
-    call.refuse_partition()?;
-
     let node = call.rest_text().into_owned();
-    let prune = call.parameters.is_on("prune");
+    let prune = call.parameters.has("prune");
     tracing::info!(node, prune, client = %ClientAddress(call.peer), "force-leave requested over HTTP");
     let request = calls::force_leave(node, prune);
-    change(&call, call.parameters.is_on("wan"), request, "force-leave a node from the WAN cluster").await?;
+    change(&call, call.parameters.has("wan"), request, "force-leave a node from the WAN cluster").await?;
     Ok(Outcome::empty())
 }

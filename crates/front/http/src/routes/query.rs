@@ -43,8 +43,12 @@ pub(super) async fn create(mut call: Call) -> Result<Outcome, Refused> {
 }
 
 pub(super) async fn update(mut call: Call) -> Result<Outcome, Refused> {
-    let sent = if call.has_sized_body() { call.take_decoded(DECODE_FAILED).await? } else { Default::default() };
-    write(&call, Operation::QueryUpdate(checked(&call, sent, id(&call)?).await?)).await?;
+    let sent: api::PreparedQuery = call.take_decoded_or_default(DECODE_FAILED).await?;
+    let id = id(&call)?;
+    if !sent.id.is_empty() && parse_id(&sent.id) != Some(id) {
+        return Err(Refused::bad_request("Query ID in URL and payload do not match"));
+    }
+    write(&call, Operation::QueryUpdate(checked(&call, sent, id).await?)).await?;
     Ok(Outcome::empty())
 }
 
@@ -71,7 +75,6 @@ async fn checked(call: &Call, sent: api::PreparedQuery, id: Uuid) -> Result<Box<
 
 pub(super) async fn explain(call: Call) -> Result<Outcome, Refused> {
     let options = call.options()?;
-    limit(&call)?;
     let body = Body::Explain(name(&call), options.consistency);
     Ok(ask::answer_now(call, body, options, Form::Explained).await)
 }
@@ -84,7 +87,7 @@ pub(super) async fn execute(call: Call) -> Result<Outcome, Refused> {
         agent: (&*call.server.settings.node_name).into(),
         address: forwarded_for(&call).or(call.peer),
         limit: limit(&call)?,
-        only_mesh: only_mesh(&call)?,
+        only_mesh: call.parameters.has("connect"),
     };
     Ok(ask::answer_now(call, Body::Execute(Box::new(execute), options.consistency), options, Form::Executed).await)
 }
@@ -108,16 +111,6 @@ fn limit(call: &Call) -> Result<Option<usize>, Refused> {
         text => go::parse_signed(text).map_err(|error| Refused::internal(format!("Bad limit: {error}")))?,
     };
     Ok(usize::try_from(number).ok().filter(|limit| *limit > 0))
-}
-
-fn only_mesh(call: &Call) -> Result<bool, Refused> {
-    match &*call.parameters.first("connect") {
-        "" => Ok(false),
-        text => go::parse_bool(text).ok_or_else(|| {
-            let reason = format!("strconv.ParseBool: parsing {}: invalid syntax", go::quote(text));
-            Refused::internal(format!("Error parsing 'connect' value: {reason}"))
-        }),
-    }
 }
 
 /// The client that a proxy asks for. Anybody can claim that, but it decides only the order of the answer.

@@ -8,6 +8,7 @@ use quorate_state::{CheckStatus, Stamp};
 use serde::de::DeserializeOwned;
 
 use crate::call::{Call, DECODE_FAILED, without_namespace};
+use crate::go::quote;
 use crate::reply::Refused;
 
 /// Reads the body of a registration and converts it.
@@ -45,7 +46,7 @@ pub(super) fn registration(body: api::Registration) -> Result<state::Registratio
     Ok(state::Registration {
         skip_node_update: body.skip_node_update,
         service,
-        checks: checks.map(|body| check(body).with_kind()).collect(),
+        checks: checks.map(|body| check(body).map(state::Check::with_kind)).collect::<Result<_, _>>()?,
         node,
     })
 }
@@ -59,10 +60,15 @@ pub(super) fn validate_service(service: &state::Service) -> Result<(), String> {
 }
 
 /// Converts a check. Its stamp has the index that `cas` compares.
-pub(super) fn check(body: api::HealthCheck<'static>) -> state::Check {
-    // An unknown status counts as critical, like a missing one.
-    let status = CheckStatus::from_word(&body.status).unwrap_or_default();
-    state::Check {
+pub(super) fn check(body: api::HealthCheck<'static>) -> Result<state::Check, Refused> {
+    let status = match &*body.status {
+        // Old clients still have the status `unknown`, which a new check once had.
+        "" | "unknown" => CheckStatus::Critical,
+        word => CheckStatus::from_word(word).ok_or_else(|| {
+            Refused::bad_request(format!("Invalid check status {}; use passing, warning or critical", quote(word)))
+        })?,
+    };
+    Ok(state::Check {
         node: body.node.into_owned(),
         id: body.check_id.into_owned(),
         name: body.name.into_owned(),
@@ -79,7 +85,7 @@ pub(super) fn check(body: api::HealthCheck<'static>) -> state::Check {
         exposed_port: body.exposed_port,
         definition: parts::of(body.definition),
         stamp: Stamp { created: 0, modified: body.modify_index },
-    }
+    })
 }
 
 /// Converts the node of a transaction. Its stamp has the index that `cas` compares.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use futures_util::future::BoxFuture;
 use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
+use quorate_base::spelling::did_you_mean;
 use quorate_node::{IdentityRequest, Leaf};
 use quorate_protocol::{Access, Ask, Query, Resource, ServiceRoots, Wait, calls};
 use quorate_state::{Secret, ServiceCaConfig, ServiceRoot};
@@ -34,11 +35,7 @@ async fn read(call: Call, reader: Reader) -> Result<Outcome, Refused> {
 }
 
 async fn roots(call: Call, wait: Option<Wait>) -> Result<Reply, Refused> {
-    let is_pem = match &*call.parameters.first("pem") {
-        "" => false,
-        text => go::parse_bool(text)
-            .ok_or_else(|| Refused::bad_request("The 'pem' query parameter must be a boolean value"))?,
-    };
+    let is_pem = call.parameters.has("pem");
     let ask = Ask { query: Query::ServiceRoots, consistency: call.options()?.consistency, wait, near: None };
     // Roots are public, so not even an unknown token is refused.
     let request = calls::ask(ask).charged_to(call.peer).to(&call.parameters.first("dc"));
@@ -64,7 +61,6 @@ async fn agent_roots(call: Call, wait: Option<Wait>) -> Result<Reply, Refused> {
 }
 
 async fn leaf(call: Call, wait: Option<Wait>) -> Result<Reply, Refused> {
-    call.refuse_namespace()?;
     let service = call.rest_text().into_owned();
     let request = identity_request(&call, wait);
     let leaf = call.server.node.identities().leaf(call.caller(), service.clone(), request).await?;
@@ -119,6 +115,11 @@ pub(super) async fn configure(mut call: Call) -> Result<Outcome, Refused> {
     let settings = config.map_or(Value::Null, |given| quorate_ca::normalized(given.into_iter().collect()).into());
     let settings = Secret { exposed: settings.to_string() };
     let config = ServiceCaConfig { provider, settings, force_without_cross_signing, create_index, modify_index };
+    // Consul never acted on `RotationPeriod`, but it is in every configuration from before 1.10.
+    if let Some(name) = quorate_ca::unknown_settings(&config).iter().find(|name| *name != "RotationPeriod") {
+        let meant = did_you_mean(name, quorate_ca::setting_names());
+        return Err(Refused::bad_request(format!("Unknown setting {} in Config{meant}", go::quote(name))));
+    }
     call.ask(calls::configure_ca(config)).await?;
     tracing::info!(client = %ClientAddress(call.peer), "the services' CA was configured over HTTP");
     Ok(Outcome::empty())

@@ -22,30 +22,25 @@ const MISSING_SESSION: &str = "Missing session";
 
 pub(super) fn ask_info(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
-    call.refuse_namespace()?;
     let id = SessionReference(call.named(MISSING_SESSION)?).id();
     Ok(Ask { query: Query::Session(id), options, form: Form::Sessions })
 }
 
 pub(super) fn ask_node(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
-    call.refuse_namespace()?;
     let node = call.named("Missing node name")?.into();
     Ok(Ask { query: Query::NodeSessions(node), options, form: Form::Sessions })
 }
 
 pub(super) fn ask_list(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
-    call.refuse_namespace()?;
     Ok(Ask { query: Query::Sessions, options, form: Form::Sessions })
 }
 
 pub(super) async fn create(mut call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
-    let mut wanted = SessionCreate::default();
-    // Consul reads a body only if its length was announced. Clients that send none rely on the defaults.
-    if call.has_sized_body() {
-        wanted = call.take_decoded(DECODE_FAILED).await?;
+    let wanted: SessionCreate = call.take_decoded_or_default(DECODE_FAILED).await?;
+    if !wanted.id.is_empty() {
+        return Err(Refused::bad_request("The ID of a new session can't be chosen"));
     }
     // By default a session is on this agent's node, which a different datacenter doesn't have.
     if wanted.node.is_none() && call.remote_datacenter().is_some() && !call.server.node.is_server() {
@@ -118,7 +113,6 @@ fn node_checks(
 }
 
 pub(super) async fn destroy(call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let name = call.named(MISSING_SESSION)?;
     // A session that can't exist is not there, and that is no error.
     if let Some(id) = session_named(&call, name).await? {
@@ -129,8 +123,6 @@ pub(super) async fn destroy(call: Call) -> Result<Outcome, Refused> {
 }
 
 pub(super) async fn renew(call: Call) -> Result<Outcome, Refused> {
-    call.options()?;
-    call.refuse_namespace()?;
     let name = call.named(MISSING_SESSION)?;
     let _timer = call.server.timers.session_renew.start();
     let session = match session_named(&call, name.clone()).await? {
@@ -160,7 +152,7 @@ mod tests {
 
     fn session(body: &str) -> Result<Session, String> {
         let settings = Settings { node_name: "n1".into(), ..Settings::default() };
-        let wanted = go_json::from_slice(body.as_bytes()).unwrap();
+        let wanted = go_json::from_request(body.as_bytes()).unwrap();
         let id = SessionId::new(uuid::Uuid::from_u128(1)).unwrap();
         session_of(wanted, id, &settings, Some(crate::settings::Limits::default().session_ttls()))
             .map_err(|refused| refused.text.into_owned())

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use flate2::write::GzDecoder;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use quorate_node::Restore;
-use quorate_protocol::{Archive, Consistency, RestoreError, calls};
+use quorate_protocol::{Archive, RestoreError, calls};
 use tokio::sync::mpsc;
 
 use crate::body::Pace;
@@ -15,7 +15,7 @@ use crate::reply::{self, CutShort, Outcome, Refused};
 use crate::stream::ClientAddress;
 
 pub(super) async fn save(call: Call) -> Result<Outcome, Refused> {
-    let consistency = if call.parameters.has("stale") { Consistency::STALE } else { Consistency::Default };
+    let consistency = call.options()?.consistency;
     let archive = call.ask(calls::save(consistency)).await?;
     Ok(send(&call, archive))
 }

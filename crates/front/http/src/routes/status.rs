@@ -24,14 +24,12 @@ pub(super) async fn cluster_status(call: &Call, consistency: Consistency) -> Res
 }
 
 pub(super) async fn leader(call: Call) -> Result<Outcome, Refused> {
-    call.options()?;
     let status = cluster_status(&call, Consistency::STALE).await?;
     let address = status.leader().map_or("", |leader| &*leader.address);
     Ok(Outcome::Ready(call.json(address)))
 }
 
 pub(super) async fn peers(call: Call) -> Result<Outcome, Refused> {
-    call.options()?;
     let status = cluster_status(&call, Consistency::STALE).await?;
     let addresses: Vec<&str> = status.servers.iter().map(|server| &*server.address).collect();
     Ok(Outcome::Ready(call.json(&addresses)))

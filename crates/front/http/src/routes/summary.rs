@@ -5,7 +5,7 @@
 use quorate_protocol::{ConfigQuery, FilterText, Query, SummaryQuery};
 
 use super::narrowing::{self, Instances};
-use super::{Action, HandlerFuture, mesh};
+use super::{Action, mesh};
 use crate::ask::{Ask, answer};
 use crate::call::Call;
 use crate::go::quote;
@@ -16,9 +16,9 @@ use crate::reply::{Outcome, Refused};
 pub(super) const OVERVIEW: Action =
     Action::Ask(|call| Ok(ask(SummaryQuery::Overview, call.options()?, SummaryForm::Overview)));
 /// Only Consul's view of the mesh uses this proxy.
-pub(super) const METRICS_PROXY: Action = Action::Do(|call| {
+pub(super) const METRICS_PROXY: Action = Action::Refuse(|call| {
     let text = if call.server.settings.ui.is_some() { "Metrics proxy is not enabled" } else { "UI is not enabled" };
-    Box::pin(async move { Err(Refused::not_found(text)) }) as HandlerFuture
+    Refused::not_found(text)
 });
 pub(super) const FEDERATION_STATES: Action =
     Action::Ask(|call| Ok(ask(SummaryQuery::Federation, call.options()?, SummaryForm::FederationStates)));
@@ -33,19 +33,12 @@ fn ask_for_nothing(options: Options, form: SummaryForm) -> Ask {
     Ask { query: Query::nothing(FilterText::default()), options, form: Form::Summary(form) }
 }
 
-/// The options of a route that takes a namespace in Consul Enterprise.
-fn options(call: &Call) -> Result<Options, Refused> {
-    let options = call.options()?;
-    call.refuse_namespace()?;
-    Ok(options)
-}
-
 pub(super) fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
-    Ok(ask(SummaryQuery::Nodes(narrowing::filter(call)), options(call)?, SummaryForm::List))
+    Ok(ask(SummaryQuery::Nodes(narrowing::filter(call)), call.options()?, SummaryForm::List))
 }
 
 pub(super) fn ask_node(call: &Call) -> Result<Ask, Refused> {
-    let options = options(call)?;
+    let options = call.options()?;
     let name = call.named("Missing node name")?;
     match narrowing::instances(call) {
         Instances::Own => Ok(ask(SummaryQuery::Node(name.into()), options, SummaryForm::Node)),
@@ -54,7 +47,7 @@ pub(super) fn ask_node(call: &Call) -> Result<Ask, Refused> {
 }
 
 pub(super) fn ask_services(call: &Call) -> Result<Ask, Refused> {
-    let options = options(call)?;
+    let options = call.options()?;
     let filter = narrowing::filter(call);
     let query = match narrowing::instances(call) {
         Instances::Own => Query::Summary(SummaryQuery::Services(filter)),
@@ -74,7 +67,7 @@ pub(super) async fn of_gateway(call: Call) -> Result<Outcome, Refused> {
 }
 
 fn ask_of_gateway(call: &Call) -> Result<Ask, Refused> {
-    let options = options(call)?;
+    let options = call.options()?;
     Ok(ask(SummaryQuery::Links(call.named("Missing gateway name")?.into()), options, SummaryForm::List))
 }
 
@@ -90,7 +83,7 @@ pub(super) async fn topology(call: Call) -> Result<Outcome, Refused> {
 }
 
 fn ask_topology(call: &Call) -> Result<Ask, Refused> {
-    let options = options(call)?;
+    let options = call.options()?;
     let service = call.named("Missing service name")?.into();
     if !call.parameters.has("kind") {
         return Err(Refused::bad_request("Missing service kind"));
@@ -102,7 +95,7 @@ fn ask_topology(call: &Call) -> Result<Ask, Refused> {
 }
 
 pub(super) fn ask_exported_services(call: &Call) -> Result<Ask, Refused> {
-    let options = options(call)?;
+    let options = call.options()?;
     match narrowing::instances(call) {
         Instances::Own => Err(Refused::internal("must provide PeerName")),
         Instances::Unserved => Ok(ask_for_nothing(options, SummaryForm::List)),
@@ -121,5 +114,5 @@ pub(super) fn ask_federation_state(call: &Call) -> Result<Ask, Refused> {
 }
 
 pub(super) fn ask_usage(call: &Call) -> Result<Ask, Refused> {
-    Ok(ask(SummaryQuery::Usage, options(call)?, SummaryForm::Usage))
+    Ok(ask(SummaryQuery::Usage, call.options()?, SummaryForm::Usage))
 }

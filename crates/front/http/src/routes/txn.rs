@@ -1,5 +1,7 @@
 //! Transactions: `/v1/txn`.
 
+pub(super) mod unused;
+
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,7 +13,7 @@ use quorate_protocol::{Freshness, InvalidStep, Txn, TxnAnswer, calls, validate};
 use quorate_state::{CatalogVerb, Check, KeyOperation, KeyValue, KeyVerb, TxnError, TxnOperation, TxnResult};
 use serde::Serialize;
 
-use super::registration;
+use super::{dry_run, registration};
 use crate::call::Call;
 use crate::encode;
 use crate::go::quote;
@@ -22,13 +24,18 @@ use crate::views;
 pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
     let body = take_body(&mut call).await?;
     let limits = call.server.in_force().terms.limits;
-    let mut txn = call.server.decode(body, move |body| decode(body, &limits)).await?;
+    let datacenter = call.remote_datacenter().unwrap_or_else(|| call.server.node.datacenter().into());
+    let mut txn = call.server.decode(body, move |body| decode(body, &datacenter, &limits)).await?;
     if !call.server.node.uses_consul_servers() {
         forget_service_names(&mut txn);
     }
+    let consistency = call.options()?.consistency;
+    if call.parameters.has("dry-run") {
+        return dry_run::answer(&call, txn, StatusCode::CONFLICT).await;
+    }
     let reads_only = !txn.writes;
     if reads_only {
-        txn.consistency = call.options()?.consistency;
+        txn.consistency = consistency;
     }
     let server = call.server.clone();
     let timers = &server.timers;
@@ -46,13 +53,17 @@ fn forget_service_names(txn: &mut Txn) {
     }
 }
 
-fn decode(body: &[u8], limits: &Limits) -> Result<Txn, Refused> {
+fn decode(body: &[u8], datacenter: &str, limits: &Limits) -> Result<Txn, Refused> {
     let api::TxnOperations(wanted) =
-        go_json::from_slice(body).map_err(|error| Refused::bad_request(format!("Failed to parse body: {error}")))?;
+        go_json::from_request(body).map_err(|error| Refused::bad_request(format!("Failed to parse body: {error}")))?;
     let most = limits.txn_operations_max;
     if wanted.len() > most {
         let text = format!("Transaction contains too many operations ({} > {most})", wanted.len());
         return Err(Refused::too_large(text));
+    }
+    for (index, operation) in wanted.iter().enumerate() {
+        let refuse = |unused| Refused::bad_request(format!("Operation {index} of the transaction: {unused}"));
+        unused::check(operation, datacenter).map_err(refuse)?;
     }
     convert(wanted, limits)
 }
@@ -143,7 +154,7 @@ async fn take_body(call: &mut Call) -> Result<Bytes, Refused> {
 
 fn convert(wanted: Vec<api::TxnOperation>, limits: &Limits) -> Result<Txn, Refused> {
     let mut converted = Txn::default();
-    // If an operation has several parts, the first is used. An empty operation is skipped and not numbered.
+    // An empty operation is skipped and not numbered.
     for wanted in wanted {
         let (operation, writes) = if let Some(kv) = wanted.kv {
             let most = limits.kv_value_bytes_max;
@@ -188,7 +199,8 @@ fn check_operation(wanted: api::TxnCheck) -> Result<Result<TxnOperation, Invalid
     // Unlike a registration, a transaction does not derive the type of a check from its definition.
     let check = wanted.check.into_check().map_err(|error| Refused::internal(error.to_string()))?;
     let service_name = if check.service_id.is_empty() { String::new() } else { check.service_name.to_string() };
-    Ok(verb.map(|verb| TxnOperation::Check(verb, Box::new(Check { service_name, ..registration::check(check) }))))
+    let check = Check { service_name, ..registration::check(check)? };
+    Ok(verb.map(|verb| TxnOperation::Check(verb, Box::new(check))))
 }
 
 fn key_verb(kv: &api::txn::TxnKv) -> Result<KeyVerb, InvalidStep> {
@@ -217,14 +229,13 @@ fn response<'a>(
     outcome: &'a Result<Vec<TxnResult>, Vec<TxnError>>,
     datacenter: &'a str,
 ) -> api::TxnResponse<'a, impl Serialize> {
-    let error = |error: &'a TxnError| api::TxnError { op_index: error.operation, what: (&*error.reason).into() };
     match outcome {
         Ok(results) => {
             // All of them together would take several times the memory of their JSON.
             let results = encode::lazy_list(results.iter().map(move |result| shown(result, datacenter)));
             api::TxnResponse { results: Some(results), errors: None }
         }
-        Err(errors) => api::TxnResponse { results: None, errors: Some(errors.iter().map(error).collect()) },
+        Err(errors) => api::TxnResponse { results: None, errors: Some(errors.iter().map(dry_run::error).collect()) },
     }
 }
 
@@ -233,7 +244,7 @@ mod tests {
     use super::*;
 
     fn converted(body: &str) -> Txn {
-        decode(body.as_bytes(), &Limits::default()).unwrap()
+        decode(body.as_bytes(), "dc1", &Limits::default()).unwrap()
     }
 
     #[test]
@@ -259,7 +270,7 @@ mod tests {
     fn values_have_the_same_limit_as_in_the_key_store() {
         let limits = Limits { kv_value_bytes_max: 3, ..Limits::default() };
         let body = r#"[{"KV":{"Verb":"set","Key":"a","Value":"YWJjZA=="}}]"#;
-        let refused = decode(body.as_bytes(), &limits).unwrap_err();
+        let refused = decode(body.as_bytes(), "dc1", &limits).unwrap_err();
         assert_eq!((refused.status.as_u16(), &*refused.text), (413, r#"Value for key "a" is too large (4 > 3 bytes)"#));
     }
 }

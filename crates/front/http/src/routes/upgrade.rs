@@ -61,9 +61,6 @@ fn view(upgrade: &Upgrade) -> UpgradeView<'_> {
 }
 
 async fn upgrade(call: &Call, consistency: Consistency) -> Result<Upgrade, Refused> {
-    if call.remote_datacenter().is_some() {
-        return Err(Refused::bad_request("each datacenter is upgraded on its own; ask one of its agents"));
-    }
     if call.server.node.uses_consul_servers() {
         return Err(Refusal::needs_own_servers("the state of an upgrade").into());
     }

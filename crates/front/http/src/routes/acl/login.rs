@@ -35,7 +35,6 @@ pub(crate) async fn logout(call: Call) -> Result<Outcome, Refused> {
 }
 
 async fn take<T: DeserializeOwned + Send + 'static>(call: &mut Call) -> Result<T, Refused> {
-    call.refuse_namespace()?;
     let sent: Option<T> = call.take_without_namespace("Failed to decode request body").await?;
     sent.ok_or_else(|| Refused::internal("Invalid Login request: Missing auth parameters"))
 }

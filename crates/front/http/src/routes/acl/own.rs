@@ -14,13 +14,13 @@ use crate::acl;
 use crate::call::{Call, DECODE_FAILED};
 use crate::go;
 use crate::reply::{Outcome, Refused};
-use crate::routes::{Action, HandlerFuture};
+use crate::routes::Action;
 use crate::stream::ClientAddress;
 
 /// A route of the ACL system before Consul 1.4.
-pub(crate) const LEGACY: Action = Action::Do(|_| {
+pub(crate) const LEGACY: Action = Action::Refuse(|_| {
     const TEXT: &str = "This endpoint belongs to the legacy ACL system, which was removed in Consul 1.11.";
-    Box::pin(async { Err(Refused { status: StatusCode::GONE, text: TEXT.into() }) }) as HandlerFuture
+    Refused { status: StatusCode::GONE, text: TEXT.into() }
 });
 
 /// The most queries in one request to `authorize`, as in Consul.
@@ -62,7 +62,6 @@ fn allows(permissions: &Permissions, request: &api::AuthorizationRequest) -> Res
 }
 
 pub(crate) async fn replication(call: Call) -> Result<Outcome, Refused> {
-    call.options()?;
     let copies = match call.ask_federation(&call.parameters.first("dc"), calls::replication()).await {
         Ok(copies) => copies,
         Err(Refusal::NoPath) if call.remote_datacenter().is_none() => Vec::new(),
@@ -98,12 +97,10 @@ fn shown(template: Template) -> api::Template {
 }
 
 pub(crate) async fn templates(call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     Ok(Outcome::Ready(call.json(&BTreeMap::from(Template::ALL.map(|template| (template.name, shown(template)))))))
 }
 
 fn named_template(call: &Call) -> Result<Template, Refused> {
-    call.refuse_namespace()?;
     let name = call.named("Missing templated policy Name")?;
     Template::named(&name).ok_or_else(|| Refused::bad_request(format!("Invalid templated policy Name: {name}")))
 }
@@ -114,10 +111,7 @@ pub(crate) async fn template(call: Call) -> Result<Outcome, Refused> {
 
 pub(crate) async fn preview(mut call: Call) -> Result<Outcome, Refused> {
     let template = named_template(&call)?;
-    let variables: api::TemplateVariables = match call.has_sized_body() {
-        true => call.take_decoded("Failed to decode request body").await?,
-        false => api::TemplateVariables::default(),
-    };
+    let variables: api::TemplateVariables = call.take_decoded_or_default("Failed to decode request body").await?;
     checked_template(template.name, &variables.name).map_err(Refused::bad_request)?;
     let description = format!("synthetic policy generated from templated policy: {}", template.name);
     let policy = Policy { description, rules: template.rules(&variables.name).into(), ..Policy::default() };

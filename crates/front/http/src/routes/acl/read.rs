@@ -51,7 +51,6 @@ pub(crate) const BINDING_RULES: Action =
 
 fn ask(call: &Call, query: AclQuery, form: AclForm) -> Result<Ask, Refused> {
     let options = call.options()?;
-    call.refuse_namespace()?;
     Ok(Ask { query: Query::Acl(query), options, form: Form::Acl(form) })
 }
 

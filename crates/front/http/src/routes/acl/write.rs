@@ -43,17 +43,13 @@ async fn write(call: &Call, request: Result<AclRequest, String>) -> Result<Outco
 fn delete(call: Call, missing: &'static str, id: fn(&str) -> Result<AclId, Refused>) -> HandlerFuture {
     Box::pin(async move {
         let named = call.named(missing)?;
-        call.refuse_namespace()?;
         change(&call, id(&named).map(AclRequest::Delete)).await?;
         Ok(Outcome::Ready(call.json(&true)))
     })
 }
 
 pub(crate) async fn bootstrap(mut call: Call) -> Result<Outcome, Refused> {
-    let sent: api::BootstrapRequest = match call.has_sized_body() {
-        true => call.take_decoded(DECODE_FAILED).await?,
-        false => api::BootstrapRequest::default(),
-    };
+    let sent: api::BootstrapRequest = call.take_decoded_or_default(DECODE_FAILED).await?;
     match change(&call, Ok(AclRequest::Bootstrap((&*sent.bootstrap_secret).into()))).await? {
         Some(AclEntry::Token(token)) => {
             let answer = api::Bootstrapped { id: token.secret.exposed.clone(), token: acl::token(&token).token };
@@ -79,11 +75,13 @@ fn take_id(call: &Call, in_body: &mut String, what: &str) -> Result<(), Refused>
 }
 
 pub(crate) async fn token(mut call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let Named::<api::Token> { name, token: mut sent } = call.take_without_namespace("Token decoding failed").await?;
     if let Some(original) = call.rest_text().strip_suffix("/clone") {
         if !name.is_empty() {
             return Err(Refused::bad_request("A clone has the Name of its original; update the clone to change it"));
+        }
+        if sent != (api::Token { description: sent.description.clone(), ..api::Token::default() }) {
+            return Err(Refused::bad_request("A clone takes only a Description; update the clone to change more"));
         }
         let accessor = id(original, "token").map_err(|refused| refused.text.into_owned());
         return write(&call, accessor.map(|accessor| AclRequest::CloneToken(accessor, sent.description))).await;
@@ -105,7 +103,6 @@ pub(crate) async fn token(mut call: Call) -> Result<Outcome, Refused> {
 }
 
 pub(crate) async fn policy(mut call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let mut sent: api::Policy = call.take_without_namespace("Policy decoding failed").await?;
     if creates(&call) && !sent.id.is_empty() {
         return Err(Refused::bad_request("Cannot specify the ID when creating a new policy"));
@@ -115,14 +112,12 @@ pub(crate) async fn policy(mut call: Call) -> Result<Outcome, Refused> {
 }
 
 pub(crate) async fn role(mut call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let mut sent: api::Role = call.take_without_namespace("Role decoding failed").await?;
     take_id(&call, &mut sent.id, "Role ID")?;
     write(&call, acl::stored_role(sent).map(AclRequest::Write)).await
 }
 
 pub(crate) async fn auth_method(mut call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let Naming { method: mut sent, format } = call.take_without_namespace("AuthMethod decoding failed").await?;
     if !call.rest().is_empty() {
         take_id(&call, &mut sent.name, "AuthMethod Name")?;
@@ -131,7 +126,6 @@ pub(crate) async fn auth_method(mut call: Call) -> Result<Outcome, Refused> {
 }
 
 pub(crate) async fn binding_rule(mut call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let mut sent: api::BindingRule = call.take_without_namespace("BindingRule decoding failed").await?;
     take_id(&call, &mut sent.id, "BindingRule ID")?;
     write(&call, acl::stored_binding_rule(sent).map(AclRequest::Write)).await

@@ -11,8 +11,6 @@ use crate::routes::narrowing;
 
 /// The parameters that select instances.
 const SELECTORS: [&str; 4] = ["tag", "passing", "node-meta", "filter"];
-/// Parameters of `/v1/health/service/` that would change the answer, so they can't be ignored.
-const UNSUPPORTED: [&str; 4] = ["near", "peer", "sameness-group", "merge-central-config"];
 /// The memory that a list or a selector takes on top of its text.
 const ITEM_BYTES: usize = 64;
 /// Each service has its own copy of the selectors. This bounds all copies together.
@@ -41,11 +39,7 @@ pub(super) fn subscription(call: &Call) -> Result<(Subscription, usize), Refused
 }
 
 fn refuse_unsupported(call: &Call) -> Result<(), Refused> {
-    call.refuse_namespace()?;
     let parameters = &call.parameters;
-    if let Some(name) = UNSUPPORTED.into_iter().find(|name| parameters.has(name)) {
-        return Err(Refused::bad_request(format!("?{name} is not supported on this route")));
-    }
     if parameters.first("dc") == "*" {
         return Err(Refused::bad_request("?dc=* is not supported on this route; open one stream for each datacenter"));
     }
@@ -58,7 +52,7 @@ fn refuse_unsupported(call: &Call) -> Result<(), Refused> {
 fn lists(call: &Call) -> Result<Vec<Query>, Refused> {
     let selection = HealthQuery {
         tags: narrowing::tags(call)?,
-        only_passing: narrowing::passing(call).ok_or_else(|| Refused::bad_request("Invalid value for ?passing"))?,
+        only_passing: call.parameters.has("passing"),
         meta: narrowing::node_meta(call)?,
         filter: narrowing::filter(call),
         ..HealthQuery::default()

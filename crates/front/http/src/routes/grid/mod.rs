@@ -23,7 +23,6 @@ use crate::reply::{self, Outcome, Refused, show_filtered};
 const READS_MAX: usize = 16;
 
 pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
     let (names, answered) = store::names(&call).await?;
     let mut rows = Vec::new();
     for batch in names.chunks(READS_MAX) {
@@ -71,7 +70,7 @@ pub(super) async fn get(call: Call) -> Result<Outcome, Refused> {
 pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
     let name = name(&call)?;
     let cas = call.number::<u64>("cas")?;
-    let writes = !call.parameters.is_on("dry-run");
+    let writes = !call.parameters.has("dry-run");
     let key = Keys::new(&name).descriptor();
     if writes {
         call.permissions_at_servers(&call.caller()).await?.require(Resource::Key, Access::Write, &key)?;
@@ -117,7 +116,6 @@ fn plan(stored: &Stored, running: &RunningSchemas, text: &[u8]) -> Result<(u64, 
 }
 
 fn name(call: &Call) -> Result<String, Refused> {
-    call.refuse_namespace()?;
     call.named("Missing grid name")
 }
 

@@ -18,7 +18,6 @@ use quorate_state::{Key, quote};
 use self::view::{AnyView, SettingsBody};
 use super::Action;
 use crate::call::{Call, DECODE_FAILED};
-use crate::go::parse_bool;
 use crate::reply::{Outcome, Refused};
 use crate::rules::BLOCKED;
 
@@ -29,8 +28,6 @@ pub(super) const LOAD: Action = Action::Do(|call| Box::pin(answer(call, HistoryR
 const LINES_DEFAULT: usize = 100;
 /// How many versions an answer has by default. Each may be as large as a value.
 const VERSIONS_DEFAULT: usize = 20;
-/// What a client may add to any request.
-const COMMON_PARAMETERS: [&str; 7] = ["dc", "token", "pretty", "stale", "consistent", "ns", "partition"];
 
 pub(super) async fn timeline(call: Call) -> Result<Outcome, Refused> {
     let parameters = &call.parameters;
@@ -106,8 +103,8 @@ pub(super) async fn undo(call: Call) -> Result<Outcome, Refused> {
     let index = call.rest_text().parse().map_err(|_| Refused::bad_request("The index must be a whole number"))?;
     let request = UndoRequest {
         undo: Undo { index, prefix: call.parameters.first_bytes("prefix").into() },
-        allows_partial: flag(&call, "partial")?,
-        is_dry_run: flag(&call, "dry-run")?,
+        allows_partial: call.parameters.has("partial"),
+        is_dry_run: call.parameters.has("dry-run"),
     };
     if request.is_dry_run {
         return Ok(scan(call, HistoryRequest::Undo(request)));
@@ -133,33 +130,6 @@ pub(super) async fn configure(mut call: Call) -> Result<Outcome, Refused> {
         include: keys(body.include),
     };
     answer(call, HistoryRequest::Configure(change)).await
-}
-
-fn flag(call: &Call, name: &str) -> Result<bool, Refused> {
-    match &*call.parameters.first(name) {
-        "" => Ok(call.parameters.has(name)),
-        text => {
-            parse_bool(text).ok_or_else(|| Refused::bad_request(format!("The parameter {name} must be true or false")))
-        }
-    }
-}
-
-/// A change that ignored a parameter, such as `dry-run` or `prefix`, would do more than was meant.
-fn check_parameters(call: &Call, request: &HistoryRequest) -> Result<(), Refused> {
-    let own: &[&str] = match request {
-        HistoryRequest::Undo(_) => &["prefix", "partial", "dry-run"],
-        HistoryRequest::Purge(_) | HistoryRequest::Configure(_) => &[],
-        HistoryRequest::Timeline(_)
-        | HistoryRequest::Versions(_)
-        | HistoryRequest::AsOf(_)
-        | HistoryRequest::Status
-        | HistoryRequest::Load => return Ok(()),
-    };
-    let taken = [own, &COMMON_PARAMETERS].concat();
-    if call.parameters.iter().all(|(name, _)| taken.contains(&&*name)) {
-        return Ok(());
-    }
-    Err(Refused::bad_request(format!("Unknown parameter; this route takes only {}", taken.join(", "))))
 }
 
 fn whole_key(call: &Call) -> Result<Key, Refused> {
@@ -204,8 +174,6 @@ fn scan(call: Call, request: HistoryRequest) -> Outcome {
 }
 
 async fn answer(call: Call, request: HistoryRequest) -> Result<Outcome, Refused> {
-    call.refuse_namespace()?;
-    check_parameters(&call, &request)?;
     let must_change = matches!(request, HistoryRequest::Undo(UndoRequest { is_dry_run: false, .. }));
     let asked = calls::history(request.into(), call.options()?.consistency);
     let (outcome, freshness) = match call.ask_in(&call.parameters.first("dc"), asked).await {

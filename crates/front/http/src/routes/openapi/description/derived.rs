@@ -6,6 +6,7 @@ use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 
 use super::schema::{COMPONENTS, described, text, visit};
+use crate::routes::txn::unused::KEY_VERBS;
 
 /// Ends the name of a type in a request. The document drops it unless answers have the type too.
 pub(super) const INPUT: &str = "Input";
@@ -13,21 +14,6 @@ pub(super) const INPUT: &str = "Input";
 const STATUSES: &[&str] = &["passing", "warning", "critical"];
 const GOSSIP_STATUSES: &[&str] = &["alive", "leaving", "left", "failed", "none"];
 const CATALOG_VERBS: &[&str] = &["set", "cas", "get", "delete", "delete-cas"];
-const KEY_VERBS: &[&str] = &[
-    "set",
-    "cas",
-    "lock",
-    "unlock",
-    "get",
-    "get-or-empty",
-    "get-tree",
-    "check-index",
-    "check-session",
-    "check-not-exists",
-    "delete",
-    "delete-cas",
-    "delete-tree",
-];
 
 /// The strings that hold one of a few words: type, field and words.
 const WORDS: &[(&str, &str, &[&str])] = &[
@@ -86,12 +72,9 @@ const REQUIRED: &[(&str, &[&str])] = &[
     ("TxnService", &["Verb", "Node", "Service"]),
 ];
 
-/// The types in which a request may have unknown fields.
-const LENIENT: &[&str] = &["CatalogCheckDefinition", "ServiceConnect", "SessionCreate", "TxnCheckDefinition"];
-
 /// The names of the types in the tables above.
 pub(super) fn refined_types() -> impl Iterator<Item = &'static str> {
-    WORDS.iter().map(|it| it.0).chain(REQUIRED.iter().map(|it| it.0)).chain(LENIENT.iter().copied())
+    WORDS.iter().map(|it| it.0).chain(REQUIRED.iter().map(|it| it.0))
 }
 
 /// The schema of a type in an answer.
@@ -171,9 +154,7 @@ fn refine_request(name: &str, definition: &mut Value) {
         assert!(required.iter().all(|field| definition["properties"].get(field).is_some()), "{name}: {required:?}");
         definition["required"] = json!(required);
     }
-    if !LENIENT.contains(&name) {
-        definition["additionalProperties"] = false.into();
-    }
+    definition["additionalProperties"] = false.into();
 }
 
 fn remove_null(field: &mut Value) {

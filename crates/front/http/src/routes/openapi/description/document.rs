@@ -10,14 +10,15 @@ use super::derived::INPUT;
 use super::examples::{Example, Message};
 use super::operation::{Answer, JSON, Operation, Parameter, TEXT, Topic};
 use super::schema::{COMPONENTS, prose, text, visit};
-use super::shared::{COMMON_ERRORS, INDEX, Shared};
+use super::shared::{COMMON_ERRORS, INDEX};
+use crate::query::declared::Group;
 
 const INTRODUCTION: &str = "
     The HTTP API of a Quorate agent. The manual's page \"HTTP API\" explains tokens, errors, blocking queries and
     consistency.
 
-    A name in a path may contain slashes, escaped or not. A parameter whose only value is `true` counts by its presence,
-    so leave it out to turn it off. Errors are plain text, and may be empty. Later releases may add fields to answers.";
+    A name in a path may contain slashes, escaped or not. A write refuses parameters and fields that are not
+    listed here. Errors are plain text, and may be empty. Later releases may add fields to answers.";
 
 /// An object or a list that fits into this many columns is written on one line.
 const COLUMNS_MAX: usize = 120;
@@ -51,9 +52,9 @@ fn components() -> Value {
         "header": {"type": "apiKey", "in": "header", "name": "X-Consul-Token", "description": "The same secret."},
         "query": {"type": "apiKey", "in": "query", "name": "token", "description": "Avoid it: proxies log URLs."},
     }});
-    for group in Shared::ALL {
+    for group in Group::ALL {
         for shared in group.parameters() {
-            components["parameters"][shared.name] = parameter(&shared);
+            components["parameters"][shared.name] = parameter(&shared.into());
         }
         for (name, schema, meaning) in group.headers() {
             components["headers"][name] = json!({"description": meaning, "required": name == INDEX, "schema": schema});
@@ -71,9 +72,9 @@ fn reference(kind: &str, name: &str) -> Value {
 }
 
 fn describe(topic: &Topic, operation: &Operation, examples: &[&Example]) -> Value {
-    let shared = operation.shared.iter().flat_map(|group| group.parameters());
-    let parameters =
-        operation.parameters.iter().map(parameter).chain(shared.map(|it| reference("parameters", it.name)));
+    let shared = operation.groups().iter().flat_map(|group| group.parameters());
+    let own = operation.parameters();
+    let parameters = own.iter().map(parameter).chain(shared.map(|it| reference("parameters", it.name)));
     let mut described = json!({
         "tags": [topic.name],
         "operationId": operation.id,
@@ -95,7 +96,7 @@ fn describe(topic: &Topic, operation: &Operation, examples: &[&Example]) -> Valu
 }
 
 fn parameter(parameter: &Parameter) -> Value {
-    let Parameter { name, location, is_required, schema, meaning } = parameter;
+    let Parameter { name, location, is_required, schema, meaning, .. } = parameter;
     json!({"name": name, "in": location, "required": is_required, "schema": schema, "description": meaning})
 }
 
@@ -104,7 +105,7 @@ fn responses(operation: &Operation) -> Value {
     for (status, answer) in &operation.answers {
         responses[status.to_string()] = response(answer);
     }
-    for (name, ..) in operation.shared.iter().flat_map(|group| group.headers()) {
+    for (name, ..) in operation.groups().iter().flat_map(|group| group.headers()) {
         responses["200"]["headers"][name] = reference("headers", name);
     }
     for error in COMMON_ERRORS.iter().filter(|error| (error.applies)(operation)) {

@@ -1,7 +1,7 @@
 //! The description of the API, from which a test writes `openapi.json` and the pages in `docs/reference/api`.
 //!
 //! To describe a new route:
-//! 1. Add an operation to its file in `topics`. Its permission comes from the table of routes.
+//! 1. Add an operation to its file in `topics`. Its permission and its parameters come from the table of routes.
 //! 2. Add a request and its answer to the topic's file in `tests/examples`.
 //! 3. Run `UPDATE=1 cargo test -p quorate-http openapi::`, and review the diff.
 //!

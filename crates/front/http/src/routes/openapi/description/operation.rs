@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::schema::{self, always_true, prose};
-use super::shared::Shared;
-use crate::routes::{self, Found, Needs, Route};
+use super::derived::duration;
+use super::schema::{self, prose};
+use crate::query::declared::{self, Group, Kind};
+use crate::routes::{self, Found, Needs, Route, Verb};
 
 pub(super) const JSON: &str = "application/json";
 pub(super) const TEXT: &str = "text/plain";
@@ -33,8 +34,8 @@ pub(super) struct Operation {
     pub(super) description: String,
     /// Replaces what the table of routes says, where the permission depends on the request.
     permission: Option<String>,
-    pub(super) parameters: Vec<Parameter>,
-    pub(super) shared: Vec<Shared>,
+    /// Those in the path and in headers. The table of routes has those of the query.
+    parameters: Vec<Parameter>,
     pub(super) body: Option<Body>,
     /// By status. The errors that any route can give are added later.
     pub(super) answers: BTreeMap<u16, Answer>,
@@ -42,6 +43,7 @@ pub(super) struct Operation {
     pub(super) is_stub: bool,
 }
 
+#[derive(Clone)]
 pub(super) struct Parameter {
     pub(super) name: &'static str,
     /// `path`, `query` or `header`.
@@ -49,6 +51,7 @@ pub(super) struct Parameter {
     pub(super) is_required: bool,
     pub(super) schema: Value,
     pub(super) meaning: String,
+    pub(super) is_flag: bool,
 }
 
 pub(super) struct Body {
@@ -82,18 +85,25 @@ pub(super) fn delete(path: &'static str, id: &'static str, summary: &'static str
     Operation { method: "DELETE", ..get(path, id, summary) }
 }
 
-impl Parameter {
-    pub(super) fn query(name: &'static str, schema: Value, meaning: &str) -> Self {
-        Self { name, location: "query", is_required: false, schema, meaning: prose(meaning) }
-    }
-
-    /// A parameter that counts by its presence. Even `=false` turns it on, so only `true` is valid.
-    pub(super) fn flag(name: &'static str, meaning: &str) -> Self {
-        Self::query(name, always_true(), meaning)
-    }
-
-    pub(super) fn is_flag(&self) -> bool {
-        self.schema == always_true()
+impl From<&declared::Parameter> for Parameter {
+    fn from(declared: &declared::Parameter) -> Self {
+        let one = match declared.kind {
+            Kind::Flag | Kind::Boolean => schema::boolean(),
+            Kind::Number => schema::unsigned(),
+            Kind::Between(least, most) => schema::between(least, most),
+            Kind::Duration => duration(),
+            Kind::Words(words) => schema::one_of(words),
+            Kind::Text | Kind::Secret => schema::text(),
+            Kind::Id | Kind::Accessor => schema::id(),
+        };
+        Self {
+            name: declared.name,
+            location: "query",
+            is_required: declared.is_required,
+            schema: if declared.is_repeated { schema::list(one) } else { one },
+            meaning: declared.meaning.to_owned(),
+            is_flag: declared.kind == Kind::Flag,
+        }
     }
 }
 
@@ -111,25 +121,44 @@ impl Operation {
     }
 
     /// A part of the path.
-    pub(super) fn path(self, name: &'static str, schema: Value, meaning: &str) -> Self {
-        self.parameter(Parameter { location: "path", is_required: true, ..Parameter::query(name, schema, meaning) })
+    pub(super) fn path(mut self, name: &'static str, schema: Value, meaning: &str) -> Self {
+        let meaning = prose(meaning);
+        self.parameters.push(Parameter { name, location: "path", is_required: true, schema, meaning, is_flag: false });
+        self
     }
 
-    pub(super) fn query(self, name: &'static str, schema: Value, meaning: &str) -> Self {
-        self.parameter(Parameter::query(name, schema, meaning))
+    /// A header of the request.
+    pub(super) fn request_header(mut self, name: &'static str, meaning: &str) -> Self {
+        let schema = schema::text();
+        let meaning = prose(meaning);
+        self.parameters.push(Parameter {
+            name,
+            location: "header",
+            is_required: false,
+            schema,
+            meaning,
+            is_flag: false,
+        });
+        self
     }
 
-    /// A parameter of the query that must be there.
-    pub(super) fn required(self, name: &'static str, schema: Value, meaning: &str) -> Self {
-        self.parameter(Parameter { is_required: true, ..Parameter::query(name, schema, meaning) })
+    /// Its parameters, without those of its groups.
+    pub(super) fn parameters(&self) -> Vec<Parameter> {
+        self.parameters.iter().cloned().chain(self.verb().takes.own.iter().map(Parameter::from)).collect()
     }
 
-    pub(super) fn flag(self, name: &'static str, meaning: &str) -> Self {
-        self.parameter(Parameter::flag(name, meaning))
+    pub(super) fn groups(&self) -> &'static [Group] {
+        self.verb().takes.groups
     }
 
-    pub(super) fn parameter(mut self, parameter: Parameter) -> Self {
-        self.parameters.push(parameter);
+    /// Adds the answers that follow from its parameters.
+    pub(super) fn completed(mut self) -> Self {
+        if self.verb().takes.find(b"filter").is_some() {
+            self = self.fails(500, "The filter is invalid.");
+        }
+        if self.groups().contains(&Group::Discovery) && self.groups().contains(&Group::Blocking) {
+            self = self.header("X-Quorate-Missing-Datacenters", "With `dc=*`, the datacenters that did not answer.");
+        }
         self
     }
 
@@ -188,11 +217,15 @@ impl Operation {
         }
     }
 
+    /// Its declaration in the table of routes.
+    pub(super) fn verb(&self) -> &'static Verb {
+        let verb = self.route().verbs.iter().find(|verb| verb.method == self.method);
+        verb.unwrap_or_else(|| panic!("no route serves {} {}", self.method, self.path))
+    }
+
     /// The permission that a client needs.
     pub(super) fn permission(&self) -> String {
-        let verb = self.route().verbs.iter().find(|verb| verb.method == self.method);
-        let needs = verb.unwrap_or_else(|| panic!("no route serves {} {}", self.method, self.path)).needs;
-        self.permission.clone().unwrap_or_else(|| match needs {
+        self.permission.clone().unwrap_or_else(|| match self.verb().needs {
             Needs::Nothing => "None.".to_owned(),
             Needs::Sees(resource) => format!("`{}:read`. What the token may not read is left out.", resource.word()),
             Needs::To(resource, access) | Needs::Own(resource, access) | Needs::Cluster(resource, access) => {

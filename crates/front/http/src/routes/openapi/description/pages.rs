@@ -84,7 +84,7 @@ impl Page<'_> {
             text += &format!("{}\n\n", operation.description);
         }
         text += &format!("- **Permission:** {}\n", operation.permission().replace('\n', " "));
-        if !operation.shared.is_empty() {
+        if !operation.groups().is_empty() {
             text += &format!("- **Also takes:** {}\n", shared_parameters(operation));
         }
         if let Some(body) = &operation.body {
@@ -92,7 +92,7 @@ impl Page<'_> {
             text += &format!("- **Body:** {}{note}\n", self.content(body.media_type, &body.schema));
         }
         text += "\n";
-        text += &table(["parameter", "type", "meaning"], operation.parameters.iter().map(|it| self.parameter(it)));
+        text += &table(["parameter", "type", "meaning"], operation.parameters().iter().map(|it| self.parameter(it)));
         text += &table(
             ["status", "body", "meaning"],
             operation.answers.iter().map(|(status, it)| self.answer(*status, it)),
@@ -102,7 +102,7 @@ impl Page<'_> {
     }
 
     fn parameter(&self, parameter: &Parameter) -> [String; 3] {
-        let kind = if parameter.is_flag() { "flag".to_owned() } else { self.types.cell(&parameter.schema, "") };
+        let kind = if parameter.is_flag { "flag".to_owned() } else { self.types.cell(&parameter.schema, "") };
         let (name, note) = match parameter.location {
             "path" => (format!("{{{}}}", parameter.name), ""),
             "header" => (parameter.name.to_owned(), " (header)"),
@@ -139,7 +139,7 @@ fn stub(operation: &Operation) -> [String; 4] {
 }
 
 fn shared_parameters(operation: &Operation) -> String {
-    let links = operation.shared.iter().map(|group| {
+    let links = operation.groups().iter().map(|group| {
         let names = Vec::from_iter(group.parameters().iter().map(|parameter| format!("`{}`", parameter.name)));
         format!("[{}](../http-api.md#{})", names.join(", "), group.section())
     });

@@ -3,15 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use regex::Regex;
-
 use super::operation::Operation;
 use super::{derived, document, examples, pages, topics};
-use crate::query::known;
 use crate::routes;
-
-/// An OIDC provider sends these to the web UI, not to `/v1`.
-const PARAMETERS_OF_UI: [&str; 2] = ["code", "state"];
 
 fn operations() -> Vec<Operation> {
     topics::all().into_iter().flat_map(|topic| topic.operations).collect()
@@ -24,7 +18,7 @@ fn reference() -> std::path::PathBuf {
 #[test]
 fn the_operations_are_the_routes() {
     let described = BTreeSet::from_iter(operations().iter().map(|it| (it.method, it.route().pattern)));
-    let served = BTreeSet::from_iter(routes::described().map(|(method, pattern, _)| (method, pattern)));
+    let served = BTreeSet::from_iter(routes::described().map(|it| (it.method, it.pattern)));
     let missing = Vec::from_iter(served.difference(&described));
     assert!(missing.is_empty(), "describe these routes in src/routes/openapi/description/topics: {missing:?}");
     let extra = Vec::from_iter(described.difference(&served));
@@ -32,21 +26,10 @@ fn the_operations_are_the_routes() {
 }
 
 #[test]
-fn the_parameters_are_those_that_routes_read() {
-    let mut described = BTreeSet::new();
+fn a_body_has_a_schema() {
     for operation in operations() {
-        described.extend(operation.parameters.iter().filter(|it| it.location == "query").map(|it| it.name));
-        described.extend(operation.shared.iter().flat_map(|group| group.parameters()).map(|it| it.name));
+        assert_eq!(operation.body.is_some(), operation.verb().takes.body, "{} {}", operation.method, operation.path);
     }
-    let unread = Vec::from_iter(described.iter().filter(|name| known::kind_of(name).is_none()));
-    assert!(unread.is_empty(), "no route reads {unread:?}");
-
-    let general = std::fs::read_to_string(reference().join("http-api.md")).unwrap();
-    let literal = Regex::new(r#""([a-z_-]+)""#).unwrap();
-    let read = literal.captures_iter(include_str!("../../../query/known.rs")).map(|found| found.extract::<1>().1[0]);
-    let is_described = |name: &&str| described.contains(name) || general.contains(&format!("`?{name}"));
-    let missing = Vec::from_iter(read.filter(|name| !is_described(name) && !PARAMETERS_OF_UI.contains(name)));
-    assert!(missing.is_empty(), "describe {missing:?} in an operation, or in docs/reference/http-api.md");
 }
 
 #[test]

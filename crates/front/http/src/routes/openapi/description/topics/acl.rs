@@ -26,11 +26,11 @@ pub(super) fn topic() -> Topic {
 
 /// A write that answers with the stored entry.
 pub(super) fn writing(operation: Operation, sent: Value, stored: Value) -> Operation {
-    operation.in_datacenter().body(sent).answers(stored, "The entry as it is stored.").fails(500, INVALID)
+    operation.body(sent).answers(stored, "The entry as it is stored.").fails(500, INVALID)
 }
 
 pub(super) fn deleting(operation: Operation) -> Operation {
-    operation.in_datacenter().answers(always_true(), "It is gone, or never existed.")
+    operation.answers(always_true(), "It is gone, or never existed.")
 }
 
 pub(super) fn by_id(operation: Operation) -> Operation {
@@ -56,13 +56,10 @@ fn tokens() -> Vec<Operation> {
     vec![
         write(put("/v1/acl/token", "create_token", "Create a token")),
         get("/v1/acl/token/self", "read_own_token", "Read your own token")
-            .blocking()
             .answers(token(), "The token of this request.")
             .fails(403, "The request has no token, or an unknown one."),
         get("/v1/acl/token/{accessor}", "read_token", "Read a token")
             .with(by_accessor)
-            .flag("expanded", "Adds its roles, and the rules of all its policies.")
-            .blocking()
             .answers(either([with_name(answer::<ExpandedToken>()), token()]), "The token.")
             .fails(403, MISSING),
         write(put("/v1/acl/token/{accessor}", "update_token", "Update a token").with(by_accessor)),
@@ -77,11 +74,6 @@ fn tokens() -> Vec<Operation> {
             .with(deleting)
             .fails(500, "It is the anonymous token, or the request's own."),
         get("/v1/acl/tokens", "list_tokens", "List tokens")
-            .query("policy", id(), "Only tokens that link to the policy with this id.")
-            .query("role", id(), "Only tokens that link to the role with this id.")
-            .query("authmethod", text(), "Only tokens that this auth method issued.")
-            .query("servicename", text(), "Only tokens with the identity of this service.")
-            .blocking()
             .answers(list(with_name(answer::<TokenStub>())), "The tokens.")
             .fails(500, "An id is not a UUID, or more than one of `policy`, `role` and `authmethod` was given."),
     ]
@@ -89,8 +81,7 @@ fn tokens() -> Vec<Operation> {
 
 fn policies() -> Vec<Operation> {
     let write = |operation| writing(operation, request::<Policy>(), answer::<Policy>());
-    let read =
-        |operation: Operation| operation.blocking().answers(answer::<Policy>(), "The policy.").fails(403, MISSING);
+    let read = |operation: Operation| operation.answers(answer::<Policy>(), "The policy.").fails(403, MISSING);
     vec![
         write(put("/v1/acl/policy", "create_policy", "Create a policy")),
         read(get("/v1/acl/policy/{id}", "read_policy", "Read a policy").with(by_id)),
@@ -105,7 +96,6 @@ fn policies() -> Vec<Operation> {
             .with(deleting)
             .fails(500, "The policy is built in."),
         get("/v1/acl/policies", "list_policies", "List policies")
-            .blocking()
             .answers(list(answer::<PolicyStub>()), "The policies."),
     ]
 }
@@ -113,7 +103,7 @@ fn policies() -> Vec<Operation> {
 fn roles() -> Vec<Operation> {
     let write = |operation| writing(operation, request::<Role>(), answer::<Role>());
     let read = |operation: Operation| {
-        operation.blocking().answers(answer::<Role>(), "The role.").answers_empty(404, "There is no such role.")
+        operation.answers(answer::<Role>(), "The role.").answers_empty(404, "There is no such role.")
     };
     vec![
         write(put("/v1/acl/role", "create_role", "Create a role")),
@@ -126,8 +116,6 @@ fn roles() -> Vec<Operation> {
         write(put("/v1/acl/role/{id}", "update_role", "Update a role").with(by_id)),
         delete("/v1/acl/role/{id}", "delete_role", "Delete a role").with(by_id).with(deleting),
         get("/v1/acl/roles", "list_roles", "List roles")
-            .query("policy", id(), "Only roles that link to the policy with this id.")
-            .blocking()
             .answers(list(answer::<Role>()), "The roles.")
             .fails(500, "`policy` is not a UUID."),
     ]
@@ -154,14 +142,12 @@ fn cluster() -> Vec<Operation> {
     vec![
         put("/v1/acl/bootstrap", "bootstrap_acls", "Create the first token")
             .about("Creates a token with all permissions. This works once, so do it right after you turn ACLs on.")
-            .in_datacenter()
             .body(request::<BootstrapRequest>())
             .or_no_body()
             .answers(answer::<Bootstrapped>(), "The token. Keep its `SecretID` safe.")
             .fails(403, "It was done before. The text names the index for a [reset](../../operating/acl.md).")
             .fails(500, "`BootstrapSecret` is not a UUID, or is taken."),
         get("/v1/acl/replication", "read_acl_replication", "Check the replication of ACLs")
-            .in_datacenter()
             .answers(answer::<ReplicationStatus>(), "The status. In the primary datacenter, `Enabled` is false."),
     ]
 }

@@ -29,7 +29,6 @@ fn inspection() -> Vec<Operation> {
         get("/v1/agent/host", "read_host", "Describe the machine").answers(host(), "What Linux reports."),
         get("/v1/agent/metrics", "read_metrics", "Read metrics")
             .about("[Metrics](../metrics.md) lists them. Prometheus gets totals since the start.")
-            .query("format", one_of(&["prometheus"]), "Answers in Prometheus's text format.")
             .answers(answer::<Summary>(), "The metrics.")
             .answers_as(200, TEXT, text(), ""),
         get("/v1/openapi.json", "read_openapi", "Get the OpenAPI document")
@@ -72,7 +71,6 @@ fn envoy() -> Value {
 }
 
 fn streams() -> Vec<Operation> {
-    let levels = one_of(&["trace", "debug", "info", "warn", "error"]);
     vec![
         get("/v1/agent/metrics/stream", "stream_metrics", "Follow metrics").answers_as(
             200,
@@ -82,21 +80,14 @@ fn streams() -> Vec<Operation> {
         ),
         get("/v1/agent/monitor", "stream_log", "Follow the log")
             .about("A reader that is too slow misses lines, and a warning in the stream says how many.")
-            .query("loglevel", levels, "The lowest level, whatever the agent's own is; `info` by default.")
-            .flag("logjson", "Makes each line a JSON object.")
             .answers_as(200, STREAM, bytes(), "The lines from now on, without end."),
     ]
 }
 
 fn membership() -> Vec<Operation> {
-    let wan =
-        |operation: Operation| operation.flag("wan", "Means the pool of all datacenters' servers. Write `wan=true`.");
     vec![
         get("/v1/agent/members", "list_members", "List the members")
             .about("This is the agent's own view of gossip, so two agents may briefly disagree.")
-            .with(wan)
-            .query("segment", one_of(&["_all"]), "Changes nothing, since there is only one segment.")
-            .filter("a member")
             .answers(
                 or_null(list(answer::<Member>())),
                 "The members. With `wan`, `null` if the agent is not in that pool.",
@@ -104,7 +95,6 @@ fn membership() -> Vec<Operation> {
             .fails(500, "`segment` names a segment."),
         put("/v1/agent/join/{address}", "join", "Join a cluster")
             .path("address", text(), "Any member, as `HOST` or `HOST:PORT`. The port is that of gossip.")
-            .with(wan)
             .answers_empty(200, "The agent has joined.")
             .fails(500, "The member can't be reached, or refuses."),
         put("/v1/agent/leave", "leave", "Leave the cluster and stop")
@@ -112,8 +102,6 @@ fn membership() -> Vec<Operation> {
         put("/v1/agent/force-leave/{node}", "force_leave", "Remove a failed member")
             .about("Marks it as having left, which takes its node out of the catalog. If it is running, it comes back.")
             .path("node", text(), "The member's name.")
-            .flag("prune", "Also removes it from the list of members.")
-            .with(wan)
             .answers_empty(200, "It is marked.")
             .fails(500, "There is no such member."),
     ]

@@ -38,18 +38,10 @@ fn services() -> Vec<Operation> {
         operation
             .needs(SEES_INSTANCES)
             .path("service", text(), "The service's name.")
-            .tags()
-            .by_node()
-            .filter("an element of the answer")
-            .central_defaults()
-            .discovering()
             .answers(list(answer::<CatalogService>()), "The instances; an empty list if there is none.")
     };
     vec![
         get("/v1/catalog/services", "list_services", "List services")
-            .node_meta()
-            .filter("an instance, as `/v1/catalog/service/{service}` lists it")
-            .discovering()
             .answers(map(texts()), "The name of each service, with the tags of all its instances."),
         instances(get("/v1/catalog/service/{service}", "list_instances", "List the instances of a service")),
         instances(get("/v1/catalog/connect/{service}", "list_mesh_instances", "List the mesh instances of a service"))
@@ -58,7 +50,6 @@ fn services() -> Vec<Operation> {
             .about("Lists what the entry of an ingress or a terminating gateway names, with its wildcard expanded.")
             .needs("`service:read` on the gateway. Services that the token may not read are left out.")
             .path("gateway", text(), "The gateway's name.")
-            .discovering()
             .answers(list(answer::<GatewayService>()), "The services, by name and port."),
         put("/v1/internal/service-virtual-ip", "assign_virtual_ips", "Give a service more virtual IPs")
             .about(
@@ -73,25 +64,14 @@ fn services() -> Vec<Operation> {
 }
 
 fn nodes() -> Vec<Operation> {
-    let of_node = |operation: Operation| {
-        operation
-            .needs(SEES_INSTANCES)
-            .path("node", text(), "The node's name or id.")
-            .filter("an instance")
-            .discovering()
-    };
+    let of_node = |operation: Operation| operation.needs(SEES_INSTANCES).path("node", text(), "The node's name or id.");
     vec![
-        get("/v1/catalog/nodes", "list_nodes", "List nodes")
-            .by_node()
-            .filter("a node")
-            .discovering()
-            .answers(list(answer::<Node>()), "The nodes."),
+        get("/v1/catalog/nodes", "list_nodes", "List nodes").answers(list(answer::<Node>()), "The nodes."),
         of_node(get("/v1/catalog/node/{node}", "read_node", "Read a node")).answers(
             or_null(answer::<NodeServices>()),
             "The node with its instances; `null` if there is no such node.",
         ),
         of_node(get("/v1/catalog/node-services/{node}", "list_node_services", "List the instances on a node"))
-            .central_defaults()
             .answers(answer::<NodeServiceList>(), "The node with its instances."),
         get("/v1/catalog/datacenters", "list_datacenters", "List datacenters")
             .answers(texts(), "The agent's own datacenter, then the others by distance."),

@@ -10,24 +10,10 @@ then only what was written or deleted. [Streaming changes](../../operating/chang
 to resume.";
 
 pub(super) fn topic() -> Topic {
-    let last_event = Parameter::query("Last-Event-ID", text(), "Like `index`, and takes precedence over it.");
     let follow = get("/v1/changes", "follow_changes", "Follow keys and services")
         .about("Name at least one prefix or service, and at most 1,024.")
         .needs("`key:read`, or `service:read` and `node:read`. What the token may not read is left out.")
-        .query(
-            "prefix",
-            texts(),
-            "A prefix of keys; empty for all. Repeat it for several. None may start with another.",
-        )
-        .query("service", texts(), "The name of a service. Repeat it for several.")
-        .query("passing", boolean(), "Only instances whose checks all pass. It needs no value.")
-        .tags()
-        .node_meta()
-        .query("filter", text(), "A [filter](../filters.md) over instances, as in `/v1/health/service/{service}`.")
-        .query("index", text(), "Resumes after the event with this id, or after this `X-Consul-Index`.")
-        .query("wait", duration(), "Ends the answer after one event, which comes within this time.")
-        .parameter(Parameter { location: "header", ..last_event })
-        .reading()
+        .request_header("Last-Event-ID", "Like `index`, and takes precedence over it.")
         .answers_as(200, EVENT_STREAM, events(), "The events.")
         .header(INDEX, "The index of the first event.")
         .fails(501, "A server is too old to stream changes. Use blocking queries.")

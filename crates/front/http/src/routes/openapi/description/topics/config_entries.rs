@@ -55,12 +55,6 @@ fn entries() -> Vec<Operation> {
         put("/v1/config", "write_config_entry", "Write an entry")
             .about("This replaces the entry with the same kind and name. An entry takes at most 1 MiB.")
             .needs(BY_KIND)
-            .query(
-                "cas",
-                unsigned(),
-                "Writes only if this is the entry's `ModifyIndex`. With 0, only if it doesn't exist.",
-            )
-            .in_datacenter()
             .body(any_entry())
             .answers(boolean(), "Whether it was written.")
             .header(WARNING.0, WARNING.1)
@@ -68,21 +62,16 @@ fn entries() -> Vec<Operation> {
             .in_mesh(),
         get("/v1/config/{kind}/{name}", "read_config_entry", "Read an entry")
             .with(by_name)
-            .blocking()
             .answers(any_entry(), "The entry.")
             .header(WARNING.0, WARNING.1)
             .fails(404, "There is no such entry.")
             .fails(500, "The kind is unknown."),
         get("/v1/config/{kind}", "list_config_entries", "List entries")
             .with(by_kind)
-            .filter("a `service-defaults` entry")
-            .blocking()
             .answers(list(any_entry()), "The entries.")
             .fails(500, "The kind is unknown."),
         delete("/v1/config/{kind}/{name}", "delete_config_entry", "Delete an entry")
             .with(by_name)
-            .query("cas", unsigned(), "Deletes only if this is the entry's `ModifyIndex`.")
-            .in_datacenter()
             .answers(either([boolean(), empty_object()]), "`{}`, or with `cas` whether it was deleted.")
             .fails(500, "Other entries depend on it.")
             .in_mesh(),
@@ -93,8 +82,6 @@ fn chains() -> Vec<Operation> {
     let compile = |operation: Operation| {
         operation
             .path("service", text(), "The service's name.")
-            .query("compile-dc", text(), "Compiles the chain as seen from this datacenter.")
-            .blocking()
             .answers(chain(), "The chain.")
             .fails(500, "The chain can't be compiled.")
             .in_mesh()

@@ -26,7 +26,6 @@ pub(super) fn topic() -> Topic {
                 "Agents do this by themselves, so it is for nodes without one.
                 A node that is not in the catalog is ignored.",
             )
-            .in_datacenter()
             .body(request::<CoordinateUpdate>())
             .answers_empty(200, "It is stored.")
             .fails(500, "The coordinate is missing or invalid."),
@@ -35,8 +34,5 @@ pub(super) fn topic() -> Topic {
 }
 
 fn coordinates(operation: Operation) -> Operation {
-    operation
-        .query("segment", text(), "Only coordinates with this `Segment`. Those of agents have an empty one.")
-        .blocking()
-        .answers(list(answer::<NodeCoordinate>()), "The coordinates.")
+    operation.answers(list(answer::<NodeCoordinate>()), "The coordinates.")
 }

@@ -11,7 +11,6 @@ const WITH_ACLS: &str = "`operator:write` and `acl:write`.";
 
 pub(super) fn topic() -> Topic {
     let read = get("/v1/operator/datacenters", "read_federation", "Describe the federation")
-        .in_datacenter()
         .answers(answer::<FederationView>(), "The federation, as this datacenter sees it.")
         .fails(500, "The servers have no WAN pool.");
     let changes = [members(), copies()].into_iter().flatten().map(|operation| {
@@ -29,35 +28,31 @@ fn members() -> Vec<Operation> {
     vec![
         put("/v1/operator/datacenters/promote/{datacenter}", "promote_datacenter", "Move the primary")
             .needs(WITH_ACLS)
-            .with(by_name)
-            .query("force", boolean(), "Doesn't wait for the old primary. Changes that were not copied yet are lost."),
+            .with(by_name),
         put("/v1/operator/datacenters/remove/{datacenter}", "remove_datacenter", "Remove a datacenter")
             .about("It disappears from all lists, and can't join again.")
-            .with(by_name)
-            .in_datacenter(),
+            .with(by_name),
         put("/v1/operator/datacenters/readmit/{datacenter}", "readmit_datacenter", "Readmit a datacenter")
             .about("Restart its servers afterwards.")
-            .with(by_name)
-            .in_datacenter(),
+            .with(by_name),
         put("/v1/operator/datacenters/merge/{id}", "merge_federation", "Merge into a different federation")
             .about("Send this to the federation that is to end, and then join the other's WAN pool.")
             .needs(WITH_ACLS)
-            .path("id", id(), "The other federation's `ID`. This one's own calls the merge off.")
-            .in_datacenter(),
+            .path("id", id(), "The other federation's `ID`. This one's own calls the merge off."),
     ]
 }
 
 fn copies() -> Vec<Operation> {
     let by_prefix = |operation: Operation| {
-        operation
-            .needs("`operator:write`, and `key:write` on the whole prefix.")
-            .path("prefix", text(), "The prefix, of up to 255 bytes.")
-            .in_datacenter()
+        operation.needs("`operator:write`, and `key:write` on the whole prefix.").path(
+            "prefix",
+            text(),
+            "The prefix, of up to 255 bytes.",
+        )
     };
     vec![
         by_prefix(put("/v1/operator/datacenters/replicate/{prefix}", "replicate_keys", "Replicate keys"))
-            .about("Every other datacenter gets a read-only copy of the prefix.")
-            .required("owner", text(), "The datacenter that writes the keys."),
+            .about("Every other datacenter gets a read-only copy of the prefix."),
         by_prefix(delete(
             "/v1/operator/datacenters/replicate/{prefix}",
             "stop_replicating_keys",
@@ -69,10 +64,6 @@ fn copies() -> Vec<Operation> {
                 "Replication waits if it would delete or overwrite something.
                 Give exactly one of the three parameters.",
             )
-            .needs("`operator:write`, and write access to what is replaced. For config entries, that is `acl:write`.")
-            .flag("acls", "Accepts the primary's ACLs.")
-            .flag("config-entries", "Accepts the primary's config entries.")
-            .query("prefix", text(), "Accepts the owner's keys under this prefix.")
-            .in_datacenter(),
+            .needs("`operator:write`, and write access to what is replaced. For config entries, that is `acl:write`."),
     ]
 }

@@ -14,18 +14,12 @@ pub(super) fn topic() -> Topic {
         put("/v1/event/fire/{name}", "fire_event", "Fire an event")
             .about("The body is its payload. Name, filters and payload may take about 500 bytes together.")
             .path("name", text(), "The event's name.")
-            .query("node", text(), "A regular expression: only nodes with such a name get it.")
-            .query("service", text(), "A regular expression: only nodes with such a service get it.")
-            .query("tag", text(), "A regular expression: that service must have such a tag. Needs `service`.")
-            .in_datacenter()
             .body_as(BYTES, bytes())
             .or_no_body()
             .answers(answer::<UserEvent>(), "The event is on its way.")
             .fails(500, "The event is too large, or a filter is invalid."),
         get("/v1/event/list", "list_events", "List recent events")
             .about("Each agent has its own list. Its index is a hash, so wait until it differs, not until it grows.")
-            .query("name", text(), "Only events with this name.")
-            .sharing(Shared::Blocking)
             .answers(list(answer::<UserEvent>()), "The last 256 events that this agent got, oldest first."),
     ];
     Topic { name: "events", title: "Events", introduction: INTRODUCTION, operations }

@@ -1,7 +1,6 @@
 //! Explanations of DNS answers, of connections in the mesh, and of ACL decisions.
 
 use quorate_api::acl::{Authorization, AuthorizationRequest};
-use quorate_protocol::Resource;
 
 use super::prelude::*;
 
@@ -40,7 +39,6 @@ fn dns() -> Operation {
             `http_config.block_endpoints` blocks any part of `/v1/health/service/`, it also blocks this route.",
         )
         .path("service", text(), "The service's name.")
-        .reading()
         .answers(explanation, "The explanation.")
 }
 
@@ -66,12 +64,6 @@ fn connection() -> Operation {
             "Looks at the upstream, the instances, the intentions, and those Envoys that use the agent that you ask.",
         )
         .needs("`service:read` on the destination. With `service:write`, the answer names the intention that decides.")
-        .required("source", text(), "The service that calls.")
-        .required("destination", text(), "The service that it calls.")
-        .query("path", text(), "The path of an HTTP request to judge.")
-        .query("method", text(), "Its method; by default `GET`.")
-        .query("header", texts(), "One of its headers, as `NAME: VALUE`.")
-        .reading()
         .answers(explanation, "The explanation.")
         .fails(500, "The servers have no mesh, or the discovery chain can't be compiled.")
 }
@@ -99,11 +91,6 @@ fn access() -> Operation {
     );
     get("/v1/acl/explain", "explain_access", "Explain an ACL decision")
         .needs("None for your own token, and `acl:read` with `accessor`.")
-        .required("resource", one_of(&Resource::ALL.map(Resource::word)), "The kind of resource.")
-        .required("access", one_of(&["read", "list", "write"]), "The kind of access. Only keys have `list`.")
-        .query("name", text(), "The resource's name, if its kind has names.")
-        .query("accessor", id(), "The `AccessorID` of the token to explain; by default your own.")
-        .reading()
         .answers(explanation, "The explanation.")
         .fails(404, "No token has this accessor.")
 }
@@ -111,7 +98,6 @@ fn access() -> Operation {
 fn authorize() -> Operation {
     post("/v1/internal/acl/authorize", "check_permissions", "Check several permissions")
         .about("Checks up to 64 permissions of your own token, without reasons.")
-        .in_datacenter()
         .body(list(request::<AuthorizationRequest>()))
         .answers(list(answer::<Authorization>()), "Each permission with its decision, in order.")
 }

@@ -34,7 +34,7 @@ pub(super) fn topic() -> Topic {
 }
 
 fn at_leader(operation: Operation) -> Operation {
-    operation.in_datacenter().fails(503, "The leader can't be reached.")
+    operation.fails(503, "The leader can't be reached.")
 }
 
 fn naming(operation: Operation) -> Operation {
@@ -68,20 +68,6 @@ fn clusters() -> Vec<Operation> {
 }
 
 fn changes() -> Vec<Operation> {
-    let of_move = |operation: Operation| {
-        operation.required("server", text(), "The replica to move.").required(
-            "below",
-            text(),
-            "Its new source, in the same cluster.",
-        )
-    };
-    let of_takeover = |operation: Operation| {
-        operation.required("cluster", text(), "The cluster's alias.").query(
-            "successor",
-            text(),
-            "The new primary; by default the best replica.",
-        )
-    };
     let planning = |operation: Operation| {
         operation
             .about("This probes the servers, and changes nothing.")
@@ -94,16 +80,15 @@ fn changes() -> Vec<Operation> {
                 "The leader plans again, and begins if the result is the same. A step can still fail,
                 as when a hook objects.",
             )
-            .required("plan", text(), "The `ID` of the plan.")
             .answers(progress(), "The work has begun.")
             .with(naming)
             .fails(409, "The change is refused, or its plan is no longer the confirmed one. Nothing was done.")
     };
     vec![
-        planning(of_move(get("/v1/failover/move", "plan_move", "Plan to move a replica"))),
-        beginning(of_move(post("/v1/failover/move", "begin_move", "Move a replica"))),
-        planning(of_takeover(get("/v1/failover/takeover", "plan_takeover", "Plan a graceful takeover"))),
-        beginning(of_takeover(post("/v1/failover/takeover", "begin_takeover", "Begin a graceful takeover"))),
+        planning(get("/v1/failover/move", "plan_move", "Plan to move a replica")),
+        beginning(post("/v1/failover/move", "begin_move", "Move a replica")),
+        planning(get("/v1/failover/takeover", "plan_takeover", "Plan a graceful takeover")),
+        beginning(post("/v1/failover/takeover", "begin_takeover", "Begin a graceful takeover")),
         get("/v1/failover/operation/{id}", "read_database_operation", "Follow an operation")
             .about(
                 "Poll until `State` is no longer `running`. The next leader resumes a takeover, but not a move:
@@ -121,14 +106,11 @@ fn recoveries() -> Vec<Operation> {
     };
     vec![
         get("/v1/failover/recoveries", "list_recoveries", "List recoveries")
-            .query("cluster", text(), "Only those of the cluster with this alias.")
-            .query("before", unsigned(), "Only those with a lower id.")
             .answers(list(recovery()), "The latest 50, newest first.")
             .with(naming),
         by_id(get("/v1/failover/recovery/{id}", "read_recovery", "Read a recovery")),
         by_id(post("/v1/failover/acknowledge/{id}", "acknowledge_recovery", "Acknowledge a recovery"))
-            .about("A recent recovery blocks the next one in its cluster until somebody acknowledges it.")
-            .required("comment", text(), "One line for the record."),
+            .about("A recent recovery blocks the next one in its cluster until somebody acknowledges it."),
     ]
 }
 

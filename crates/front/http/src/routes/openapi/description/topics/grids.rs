@@ -28,9 +28,8 @@ const VERSION: &str = "The version of its descriptor; `null` without one.";
 pub(super) fn topic() -> Topic {
     let by_name = |operation: Operation| operation.path("name", text(), "The grid's name.");
     let operations = [
-        get("/v1/grids", "list_grids", "List grids").reading().answers(list(summary()), "The grids."),
+        get("/v1/grids", "list_grids", "List grids").answers(list(summary()), "The grids."),
         by_name(get("/v1/grid/{name}", "read_grid", "Read a grid"))
-            .reading()
             .answers(grid(), "The grid.")
             .fails(404, "There is no such grid."),
         by_name(put("/v1/grid/{name}", "write_grid_descriptor", "Change the descriptor of a grid"))
@@ -39,9 +38,6 @@ pub(super) fn topic() -> Topic {
                 It doesn't wait for the hosts.",
             )
             .needs("`key:write`; with `dry-run`, only `key:read`.")
-            .query("cas", unsigned(), "The grid's `Index`. Required, except with `dry-run`.")
-            .flag("dry-run", "Only says what would change.")
-            .in_datacenter()
             .body_as(BYTES, bytes())
             .answers(change(), "What changes.")
             .fails(400, "The descriptor is invalid, or doesn't fit the grid.")

@@ -27,7 +27,6 @@ pub(super) fn topic() -> Topic {
         get("/v1/health/checks/{service}", "list_service_checks", "List the checks of a service")
             .about("The checks of the instances' nodes are not included.")
             .path("service", text(), "The service's name.")
-            .by_node()
             .with(checks),
         get("/v1/health/node/{node}", "list_node_checks", "List the checks on a node")
             .about("The checks of its instances are included.")
@@ -35,7 +34,6 @@ pub(super) fn topic() -> Topic {
             .with(checks),
         get("/v1/health/state/{status}", "list_checks", "List checks by status")
             .path("status", one_of(&["any", "passing", "warning", "critical"]), "The status.")
-            .by_node()
             .with(checks),
     ];
     Topic { name: "health", title: "Health", introduction: INTRODUCTION, operations }
@@ -45,19 +43,9 @@ fn instances(operation: Operation) -> Operation {
     operation
         .needs(SEES_INSTANCES)
         .path("service", text(), "The service's name.")
-        .query("passing", boolean(), "Only instances whose checks all pass. It needs no value.")
-        .tags()
-        .by_node()
-        .filter("an element of the answer, such as `Service.Meta.version`")
-        .central_defaults()
-        .discovering()
         .answers(list(answer::<HealthEntry>()), "The instances; an empty list if there is none.")
 }
 
 fn checks(operation: Operation) -> Operation {
-    operation
-        .needs(SEES_INSTANCES)
-        .filter("a check")
-        .discovering()
-        .answers(list(answer::<HealthCheck>()), "The checks.")
+    operation.needs(SEES_INSTANCES).answers(list(answer::<HealthCheck>()), "The checks.")
 }

@@ -9,8 +9,7 @@ use crate::routes::history::view::{
 
 const INTRODUCTION: &str = "
 See what changed, when, and who did it, and take a change back. [History and undo](../../operating/history.md) explains
-what is kept. These routes can't wait for a change. Those that undo, purge or change the settings answer 400 to a parameter
-that they don't know, and change nothing.
+what is kept. These routes can't wait for a change.
 
 A time is written like `2027-01-04T03:00:00Z`, or as how long ago it was, like `15m`.";
 
@@ -24,29 +23,16 @@ pub(super) fn topic() -> Topic {
 fn timeline() -> Operation {
     let kinds = Vec::from_iter(Kind::ALL.iter().map(|kind| format!("`{}`", kind.word()))).join(", ");
     get("/v1/history/timeline", "list_timeline", "List what has happened")
-        .about("An event must pass all filters.")
+        .about(&format!("An event must pass all filters. The kinds are {kinds}."))
         .needs(
             "The permission to read each event's subject; `operator:read` for `election`, `database` and `cluster`.
             Other events are left out.",
         )
-        .query("kind", text(), &format!("Only these kinds, separated by commas: {kinds}."))
-        .query("service", text(), "Only this service, its config entries, and the nodes that it runs on now.")
-        .query("node", text(), "Only this node.")
-        .query("prefix", text(), "Only keys and locks with this prefix.")
-        .query("since", text(), "Only from this time on.")
-        .query("until", text(), "Only up to this time.")
-        .query("before", unsigned(), "Only before this index.")
-        .query("limit", between(1, 1_000), "Roughly how many events at most; 100 by default.")
-        .reading()
         .answers(answer::<TimelineView>(), "The events.")
 }
 
 fn versions(operation: Operation) -> Operation {
-    operation
-        .query("at", text(), "An index or a time. The first version is then the one of that moment.")
-        .query("limit", between(1, 1_000), "How many versions at most; 20 by default.")
-        .reading()
-        .answers(answer::<VersionsView>(), "The versions.")
+    operation.answers(answer::<VersionsView>(), "The versions.")
 }
 
 fn key() -> Operation {
@@ -70,9 +56,6 @@ fn as_of() -> Operation {
         .about("The answer is complete only if both lists of what is unknown are empty.")
         .needs("`key:write` on the key, or on everything under the prefix.")
         .path("key", text(), "The key. Where it stands for a prefix, it may be empty.")
-        .required("at", text(), "An index or a time.")
-        .flag("recurse", "Reads all keys that start with `{key}`.")
-        .reading()
         .answers(answer::<PastView>(), "The keys.")
         .fails(410, "The history doesn't reach back that far, or a snapshot was restored since.")
 }
@@ -84,14 +67,6 @@ fn undo() -> Operation {
         )
         .needs("The permission to write everything that it is about.")
         .path("index", unsigned(), "The index of the change.")
-        .query("prefix", text(), "Only its keys with this prefix.")
-        .query(
-            "partial",
-            boolean(),
-            "Goes ahead without the keys that have a conflict or are missing. It needs no value.",
-        )
-        .query("dry-run", boolean(), "Only answers what would happen. It needs no value.")
-        .in_datacenter()
         .answers(answer::<UndoView>(), "What was done, or would be.")
         .fails(404, "No key and no config entry changed at this index.")
         .answers_as(409, JSON, answer::<UndoView>(), "Something is in the way, and nothing was changed.")
@@ -101,14 +76,12 @@ fn undo() -> Operation {
 
 fn status() -> Operation {
     get("/v1/operator/history", "read_history_status", "Read the history's settings and reach")
-        .reading()
         .answers(answer::<StatusView>(), "The status.")
 }
 
 fn configure() -> Operation {
     put("/v1/operator/history", "configure_history", "Change the history's settings")
         .needs("`operator:write`, and `key:write` on all keys.")
-        .in_datacenter()
         .body(request::<SettingsBody>())
         .answers(answer::<StatusView>(), "The new status.")
 }
@@ -117,14 +90,12 @@ fn purge() -> Operation {
     put("/v1/history/purge/{prefix}", "purge_history", "Forget the history of keys")
         .needs("`operator:write`, and `key:write` on everything under the prefix.")
         .path("prefix", text(), "The prefix; empty for all keys.")
-        .in_datacenter()
         .answers(answer::<StatusView>(), "The new status.")
 }
 
 fn load() -> Operation {
     get("/v1/operator/load", "list_load", "List how busy the servers have been")
         .about("The leader keeps the last hour in memory, so this starts afresh after an election.")
-        .in_datacenter()
         .answers(list(answer::<LoadView>()), "The samples, oldest first.")
         .fails(501, "A server is too old for this.")
 }

@@ -25,10 +25,7 @@ pub(super) fn topic() -> Topic {
 }
 
 fn ends(operation: Operation) -> Operation {
-    operation
-        .required("source", text(), "The service that connects.")
-        .required("destination", text(), "The service that it connects to.")
-        .fails(500, "A name is missing or invalid.")
+    operation.fails(500, "A name is missing or invalid.")
 }
 
 fn by_ends() -> Vec<Operation> {
@@ -36,28 +33,20 @@ fn by_ends() -> Vec<Operation> {
         put("/v1/connect/intentions/exact", "write_intention", "Write an intention")
             .about("Creates or replaces the intention between two services. The body needs only `Action`.")
             .with(ends)
-            .in_datacenter()
             .body(intention())
             .answers(always_true(), "It is stored.")
             .fails(500, "The intention is invalid."),
         get("/v1/connect/intentions/exact", "read_intention", "Read an intention")
             .needs("`intention:read` for its source or its destination.")
             .with(ends)
-            .blocking()
             .answers(intention(), "The intention.")
             .fails(404, "There is none between these two."),
         delete("/v1/connect/intentions/exact", "delete_intention", "Delete an intention")
             .with(ends)
-            .in_datacenter()
             .answers(always_true(), "It is gone."),
         get("/v1/connect/intentions", "list_intentions", "List intentions")
-            .filter("an intention")
-            .blocking()
             .answers(list(intention()), "The intentions, by precedence."),
         get("/v1/connect/intentions/match", "match_intentions", "List the intentions that apply to a service")
-            .required("by", one_of(&["source", "destination"]), "Which end `name` is.")
-            .required("name", texts(), "The service's name. Repeat it for up to 256.")
-            .blocking()
             .answers(
                 map(or_null(list(intention()))),
                 "For each name its intentions, by precedence; `null` if there is none.",
@@ -76,8 +65,6 @@ fn decisions() -> Vec<Operation> {
     vec![
         get("/v1/connect/intentions/check", "check_intention", "Check whether a service may connect")
             .with(ends)
-            .query("source-type", one_of(&["consul"]), "The only type of source.")
-            .reading()
             .answers(allowed, "The decision."),
         post("/v1/agent/connect/authorize", "authorize_connection", "Authorize a connection")
             .about(
@@ -96,22 +83,18 @@ fn by_id() -> Vec<Operation> {
     vec![
         post("/v1/connect/intentions", "create_intention_with_id", "Create an intention with an id")
             .about("The older way. Intentions keep their ids only while all writes to their destination go by id.")
-            .in_datacenter()
             .body(intention())
             .answers(written(), "It is stored.")
             .fails(500, "The intention is invalid, or exists already."),
         with_id(get("/v1/connect/intentions/{id}", "read_intention_by_id", "Read an intention by id"))
             .needs("`intention:read` for its source or its destination.")
-            .blocking()
             .answers(intention(), "The intention.")
             .fails(404, "There is none with this id."),
         with_id(put("/v1/connect/intentions/{id}", "update_intention_by_id", "Update an intention by id"))
-            .in_datacenter()
             .body(intention())
             .answers(written(), "It is stored.")
             .fails(500, "The id is unknown, or the intention is invalid."),
         with_id(delete("/v1/connect/intentions/{id}", "delete_intention_by_id", "Delete an intention by id"))
-            .in_datacenter()
             .answers(always_true(), "It is gone.")
             .fails(500, "The id is unknown."),
     ]

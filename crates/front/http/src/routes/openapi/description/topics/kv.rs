@@ -3,6 +3,7 @@
 use quorate_api::KvPair;
 
 use super::prelude::*;
+use crate::routes::dry_run::DryRunView;
 
 const INTRODUCTION: &str = "
 A replicated store for small values, such as configuration and locks. A key is printable text, and a value is any
@@ -29,11 +30,6 @@ fn read() -> Operation {
             `key:list` on the prefix.",
         )
         .with(key)
-        .flag("raw", "Answers with the bytes of the value alone.")
-        .flag("recurse", "Reads all keys that start with `{key}`, sorted.")
-        .flag("keys", "Lists only the names of those keys.")
-        .query("separator", text(), "With `keys`: cuts each name after the next separator, like a listing of a folder.")
-        .blocking()
         .answers(
             either([list(answer::<KvPair>()), texts()]),
             "The keys: a list, even for one. With `keys`, their names.",
@@ -52,20 +48,6 @@ fn write() -> Operation {
             [Leader election](../../guides/leader-election.md) shows how to use them safely.",
         )
         .with(key)
-        .query("flags", unsigned(), "A number to store with the value; 0 by default.")
-        .query(
-            "cas",
-            unsigned(),
-            "Writes only if this is the key's `ModifyIndex`. With 0, only if the key doesn't exist.",
-        )
-        .query(
-            "acquire",
-            text(),
-            "The id of a [session](sessions.md). Writes and locks the key, unless a different session holds it or a
-            lock delay is running. The holder may repeat this to change the value.",
-        )
-        .query("release", text(), "The id of a session. Writes and unlocks the key, if that session holds it.")
-        .in_datacenter()
         .body_as(BYTES, bytes())
         .or_no_body()
         .answers(boolean(), "Whether the key was written.")
@@ -78,10 +60,11 @@ fn remove() -> Operation {
         .about("It is no error if the key doesn't exist. A locked key is deleted too.")
         .needs("`key:write`; with `recurse`, on everything under the prefix.")
         .with(key)
-        .flag("recurse", "Deletes all keys that start with `{key}`. With an empty one, that is every key.")
-        .query("cas", unsigned(), "Deletes only if this is the key's `ModifyIndex`. Not with `recurse`.")
-        .in_datacenter()
-        .answers(boolean(), "`false` if `cas` didn't match.")
+        .answers(
+            either([boolean(), answer::<DryRunView<'_>>()]),
+            "`false` if `cas` didn't match. With `dry-run`, what would be deleted.",
+        )
+        .fails(501, "A server is too old for `dry-run`.")
         .fails(500, "`cas` is malformed, or the key is a copy from a different datacenter.")
 }
 
@@ -111,10 +94,6 @@ fn search() -> Operation {
             `/v1/kv/`, it also blocks this route and the list of locks. Both may fail while servers are too old.",
         )
         .needs(SEARCHES)
-        .required("q", text(), "The text, of 1 to 256 bytes.")
-        .query("prefix", text(), "Searches only the keys with this prefix.")
-        .query("limit", between(1, 1000), "The most matches, up to 1,000; 100 by default.")
-        .reading()
         .answers(result, "The matches.")
 }
 
@@ -132,6 +111,5 @@ fn locks() -> Operation {
     );
     get("/v1/search/locks", "list_locks", "List locks")
         .needs(SEARCHES)
-        .reading()
         .answers(list(lock), "The keys that a session holds, sorted.")
 }

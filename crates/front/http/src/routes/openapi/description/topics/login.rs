@@ -18,7 +18,6 @@ pub(super) fn topic() -> Topic {
 
 fn issuing(operation: Operation) -> Operation {
     operation
-        .in_datacenter()
         .answers(token(), "A new token.")
         .fails(403, "The auth method is unknown, or no binding rule grants anything.")
         .fails(500, "The credentials are not accepted; the text says why.")
@@ -37,17 +36,14 @@ fn logins() -> Vec<Operation> {
             .with(issuing),
         post("/v1/acl/logout", "log_out", "Log out")
             .about("Deletes the request's own token.")
-            .in_datacenter()
             .answers(always_true(), "The token is gone.")
             .fails(403, "The token is unknown, or did not come from a login."),
         get("/v1/acl/login-methods", "list_login_methods", "List the ways to log in with a browser")
-            .reading()
             .answers(list(offered), "The auth methods of the type `oidc`."),
         post("/v1/acl/oidc/auth-url", "start_oidc_login", "Start a login with a browser")
             .about(
                 "Send the browser to `AuthURL`. The provider sends it back to `RedirectURI`, with `state` and `code`.",
             )
-            .in_datacenter()
             .body(request::<OidcAuthUrlRequest>())
             .answers(answer::<OidcAuthUrl>(), "The login has started. It must be finished within 10 minutes.")
             .fails(500, "The auth method is not of the type `oidc`, or doesn't allow `RedirectURI`."),
@@ -65,7 +61,6 @@ fn methods() -> Vec<Operation> {
             .about("If the settings name a key set or a discovery document, the leader fetches it to check them."),
         get("/v1/acl/auth-method/{name}", "read_auth_method", "Read an auth method")
             .with(by_name)
-            .blocking()
             .answers(method(answer::<AuthMethod>()), "The auth method, with the secrets in its settings.")
             .answers_empty(404, "There is no such auth method."),
         write(put("/v1/acl/auth-method/{name}", "update_auth_method", "Update an auth method").with(by_name)),
@@ -74,7 +69,6 @@ fn methods() -> Vec<Operation> {
             .with(by_name)
             .with(deleting),
         get("/v1/acl/auth-methods", "list_auth_methods", "List auth methods")
-            .blocking()
             .answers(list(answer::<AuthMethodStub>()), "The auth methods."),
     ]
 }
@@ -85,14 +79,11 @@ fn rules() -> Vec<Operation> {
         write(put("/v1/acl/binding-rule", "create_binding_rule", "Create a binding rule")),
         get("/v1/acl/binding-rule/{id}", "read_binding_rule", "Read a binding rule")
             .with(by_id)
-            .blocking()
             .answers(answer::<BindingRule>(), "The rule.")
             .answers_empty(404, "There is no such rule."),
         write(put("/v1/acl/binding-rule/{id}", "update_binding_rule", "Update a binding rule").with(by_id)),
         delete("/v1/acl/binding-rule/{id}", "delete_binding_rule", "Delete a binding rule").with(by_id).with(deleting),
         get("/v1/acl/binding-rules", "list_binding_rules", "List binding rules")
-            .query("authmethod", text(), "Only the rules of this auth method.")
-            .blocking()
             .answers(list(answer::<BindingRule>()), "The rules."),
     ]
 }

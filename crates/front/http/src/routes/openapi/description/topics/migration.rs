@@ -18,32 +18,19 @@ pub(super) fn topic() -> Topic {
             .body(advance())
             .answers(unsigned(), "The new epoch."),
         get("/v1/operator/migration/consul", "examine_consul_server", "Examine a server of Consul")
-            .with(at_consul)
-            .required(
-                "depth",
-                one_of(&["local", "confirmed", "contents"]),
-                "What it knows alone, also a consistent read, or also its data.",
-            )
             .answers(finding(), "`Stopped` if its port refuses connections, or else what it said."),
         put("/v1/operator/migration/lock-delays", "find_lock_delays", "Ask Consul about lock delays")
-            .with(in_epoch)
-            .with(at_consul)
             .body(texts())
             .answers(always_true(), "A restore in this epoch delays only those of these keys that Consul delays."),
         get("/v1/operator/migration/snapshot", "save_consul_snapshot", "Save a snapshot of Consul")
-            .with(at_consul)
             .answers_as(200, ARCHIVE, bytes(), "The archive.")
             .header(INDEX, "The index of its state."),
         put("/v1/operator/migration/snapshot", "restore_consul_snapshot", "Restore a snapshot during a migration")
-            .with(in_epoch)
             .body_as(BYTES, bytes())
             .answers_empty(200, "It is restored."),
         put("/v1/operator/migration/hand-back", "hand_back", "Hand the state back to Consul")
-            .with(in_epoch)
-            .with(at_consul)
             .answers(unsigned(), "The new epoch."),
         put("/v1/operator/migration/finish", "finish_migration", "Finish a migration for good")
-            .with(in_epoch)
             .answers(always_true(), "It is finished."),
     ];
     let operations = operations.map(step).into();
@@ -52,17 +39,8 @@ pub(super) fn topic() -> Topic {
 
 fn step(operation: Operation) -> Operation {
     operation
-        .query("join", text(), "`IP:PORT` of a member of a separate pool, whose members count too.")
         .fails(409, "The step doesn't fit the current epoch or phase.")
         .fails(500, "This agent takes no part in a migration, or Consul's server has failed.")
-}
-
-fn at_consul(operation: Operation) -> Operation {
-    operation.required("server", text(), "`IP:PORT` of the RPC port of Consul's server.")
-}
-
-fn in_epoch(operation: Operation) -> Operation {
-    operation.required("epoch", unsigned(), "The current epoch.")
 }
 
 fn phase() -> Value {

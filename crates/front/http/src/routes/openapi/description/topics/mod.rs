@@ -28,11 +28,11 @@ mod summaries;
 mod transactions;
 mod unsupported;
 
-use super::operation::Topic;
+use super::operation::{Operation, Topic};
 
 /// All topics, in the order of the manual. A type is explained by the first that uses it.
 pub(super) fn all() -> Vec<Topic> {
-    vec![
+    let topics = [
         kv::topic(),
         sessions::topic(),
         services::topic(),
@@ -60,13 +60,16 @@ pub(super) fn all() -> Vec<Topic> {
         summaries::topic(),
         migration::topic(),
         unsupported::topic(),
-    ]
+    ];
+    let completed =
+        |topic: Topic| Topic { operations: topic.operations.into_iter().map(Operation::completed).collect(), ..topic };
+    topics.map(completed).into()
 }
 
 /// What the topics are written with.
 mod prelude {
     pub(super) use super::super::derived::{answer, duration, request};
-    pub(super) use super::super::operation::{BYTES, JSON, Operation, Parameter, TEXT, Topic, delete, get, post, put};
+    pub(super) use super::super::operation::{BYTES, JSON, Operation, TEXT, Topic, delete, get, post, put};
     pub(super) use super::super::schema::*;
-    pub(super) use super::super::shared::{INDEX, Shared};
+    pub(super) use super::super::shared::INDEX;
 }

@@ -27,12 +27,9 @@ fn doctor() -> Vec<Operation> {
                 "This is what `quorate doctor` prints. It works without a leader, and takes up to five seconds if servers
                 are silent. [Its page](../../operating/doctor.md) lists the findings.",
             )
-            .query("ignore", text(), "The codes of findings that you accept, separated by commas.")
-            .in_datacenter()
             .answers(answer::<DiagnosisView<'_>>(), "The findings. The status is 200 even if they are critical."),
         put("/v1/operator/doctor/backup", "report_backup", "Report a backup")
             .about("Tells the doctor that you have just stored a snapshot. `quorate snapshot` does this by itself.")
-            .in_datacenter()
             .answers_empty(200, "A server has recorded the time, unless the servers are Consul's."),
     ]
 }
@@ -41,18 +38,12 @@ fn raft() -> Vec<Operation> {
     vec![
         get("/v1/operator/raft/configuration", "read_raft_configuration", "List the Raft peers")
             .about("With `stale`, this works without a leader.")
-            .reading()
             .answers(answer::<Configuration>(), "The servers."),
         delete("/v1/operator/raft/peer", "remove_raft_peer", "Remove a server")
             .about("For a server that is gone for good. Give either `id` or `address`.")
-            .query("id", text(), "The server's id.")
-            .query("address", text(), "Its address, as `IP:PORT`.")
-            .in_datacenter()
             .answers_empty(200, "It was removed.")
             .fails(500, "There is no such server, or it can't be removed."),
         post("/v1/operator/raft/transfer-leader", "transfer_leadership", "Hand the leadership over")
-            .query("id", text(), "The id of the next leader; by default the leader chooses.")
-            .in_datacenter()
             .answers(answer::<LeaderTransfer>(), "A different server leads.")
             .fails(500, "There is no such server, or none can take over."),
     ]
@@ -61,22 +52,17 @@ fn raft() -> Vec<Operation> {
 fn autopilot() -> Vec<Operation> {
     vec![
         get("/v1/operator/autopilot/health", "read_server_health", "Check the health of the servers")
-            .in_datacenter()
             .answers(answer::<AutopilotHealth>(), "All servers are healthy.")
             .answers_as(429, JSON, answer::<AutopilotHealth>(), "Some are not."),
         get("/v1/operator/autopilot/state", "read_autopilot_state", "Read the state of autopilot")
-            .in_datacenter()
             .answers(answer::<StateView>(), "The state."),
         get("/v1/operator/autopilot/configuration", "read_autopilot_configuration", "Read the settings of autopilot")
-            .reading()
             .answers(answer::<AutopilotConfiguration>(), "The settings."),
         put(
             "/v1/operator/autopilot/configuration",
             "write_autopilot_configuration",
             "Replace the settings of autopilot",
         )
-        .query("cas", unsigned(), "Writes only if this is their `ModifyIndex`.")
-        .in_datacenter()
         .body(request::<AutopilotConfiguration>())
         .answers(boolean(), "Whether they were written."),
     ]
@@ -89,7 +75,6 @@ fn upgrades() -> Vec<Operation> {
                 "This is about the agent's own datacenter. [Upgrading](../../guides/upgrade.md)
                 explains formats.",
             )
-            .sharing(Shared::Consistency)
             .answers(answer::<UpgradeView>(), "The state."),
         put("/v1/operator/upgrade/finalize", "finalize_upgrade", "Finalize an upgrade")
             .about(
@@ -102,16 +87,12 @@ fn upgrades() -> Vec<Operation> {
 }
 
 fn keyring() -> Vec<Operation> {
-    let on_members = |operation: Operation| {
-        operation
-            .query("relay-factor", between(0, 5), "How many other members also pass on each answer, up to 5.")
-            .fails(500, "Gossip is not encrypted, or the members in the text have failed.")
-    };
+    let on_members =
+        |operation: Operation| operation.fails(500, "Gossip is not encrypted, or the members in the text have failed.");
     let change =
         |operation| on_members(operation).body(request::<KeyringRequest>()).answers_empty(200, "All members did it.");
     vec![
         on_members(get("/v1/operator/keyring", "list_gossip_keys", "List the keys of gossip"))
-            .query("local-only", boolean(), "With `true`, asks only this datacenter.")
             .answers(list(answer::<Keyring>()), "The keys of each pool."),
         change(post("/v1/operator/keyring", "install_gossip_key", "Install a key"))
             .about("To rotate the key in all datacenters: install the new one, use it, and remove the old one."),
@@ -122,7 +103,7 @@ fn keyring() -> Vec<Operation> {
 
 fn agent_ca() -> Vec<Operation> {
     let roots = |operation: Operation| {
-        operation.in_datacenter().answers(list(answer::<CaRoot>()), "The trusted roots, if any, the active one first.")
+        operation.answers(list(answer::<CaRoot>()), "The trusted roots, if any, the active one first.")
     };
     vec![
         roots(get("/v1/operator/ca/roots", "list_agent_roots", "List the roots for client agents")).about(
@@ -135,8 +116,5 @@ fn agent_ca() -> Vec<Operation> {
 }
 
 fn usage() -> Operation {
-    get("/v1/operator/usage", "read_usage", "Count nodes and services")
-        .flag("global", "Asks all datacenters.")
-        .blocking()
-        .answers(answer::<Usage>(), "The counts.")
+    get("/v1/operator/usage", "read_usage", "Count nodes and services").answers(answer::<Usage>(), "The counts.")
 }

@@ -16,7 +16,6 @@ pub(super) fn topic() -> Topic {
     let queries = || list(answer::<PreparedQuery>());
     let operations = vec![
         post("/v1/query", "create_query", "Create a query")
-            .in_datacenter()
             .body(request::<PreparedQuery>())
             .answers(answer::<Created>(), "The query exists.")
             .fails(500, INVALID),
@@ -25,35 +24,23 @@ pub(super) fn topic() -> Topic {
                 "`service:read` and `node:read`, for the query's `Token` if it has one. Other instances are left out.",
             )
             .with(by_name)
-            .query(
-                "near",
-                text(),
-                "Sorts by the round trip from this node, `_agent` or `_ip`, whatever the query says.",
-            )
-            .query("limit", unsigned(), "The most instances to return; all by default.")
-            .query("connect", boolean(), "Whether to look only for proxies and native instances of the service mesh.")
             .answers(answer::<Executed>(), "What it found, which may be nothing.")
             .fails(500, "A parameter is malformed, or the template can't be filled in."),
         get("/v1/query/{name}/explain", "explain_query", "Show the query behind a name")
             .with(by_name)
             .answers(answer::<Explained>(), "The query that would run.")
             .fails(500, "The template can't be filled in."),
-        get("/v1/query", "list_queries", "List queries").blocking().answers(queries(), "The queries."),
+        get("/v1/query", "list_queries", "List queries").answers(queries(), "The queries."),
         get("/v1/query/{id}", "read_query", "Read a query")
             .with(by_id)
-            .blocking()
             .answers(queries(), "The query, in a list of one.")
             .fails(404, "There is no such query."),
         put("/v1/query/{id}", "update_query", "Replace a query")
             .with(by_id)
-            .in_datacenter()
             .body(request::<PreparedQuery>())
             .answers_empty(200, "It was replaced.")
             .fails(500, INVALID),
-        delete("/v1/query/{id}", "delete_query", "Delete a query")
-            .with(by_id)
-            .in_datacenter()
-            .answers_empty(200, "It is gone."),
+        delete("/v1/query/{id}", "delete_query", "Delete a query").with(by_id).answers_empty(200, "It is gone."),
     ];
     Topic { name: "prepared-queries", title: "Prepared queries", introduction: INTRODUCTION, operations }
 }
@@ -65,7 +52,6 @@ fn by_id(operation: Operation) -> Operation {
 fn by_name(operation: Operation) -> Operation {
     operation
         .path("name", text(), "The query's name or id, or a name that a template matches.")
-        .reading()
         .header(INDEX, "The index of the state; it can't be waited for.")
         .fails(404, "There is no such query.")
 }

@@ -15,28 +15,20 @@ pub(super) fn topic() -> Topic {
                 "The agent makes the key, caches the certificate and renews it. Wait with `index` to get the next one.",
             )
             .path("service", text(), "The service's name.")
-            .in_datacenter()
-            .sharing(Shared::Blocking)
             .answers(leaf(), "The certificate with its key.")
             .fails(429, "The leader is at its limit of signatures.")
             .fails(500, "The name can't be part of a SPIFFE id."),
         get("/v1/agent/connect/ca/roots", "read_cached_roots", "Get the trusted roots from the agent")
             .about("Services should use this route: the agent's copy outlasts an outage of the servers.")
-            .in_datacenter()
-            .sharing(Shared::Blocking)
             .answers(roots(), "The roots.")
             .header("Age", "For how many seconds the agent has been cut off from the servers."),
         get("/v1/connect/ca/roots", "read_roots", "Get the trusted roots from the servers")
-            .query("pem", boolean(), "With `true`, answers with one bundle of certificates.")
-            .blocking()
             .answers(roots(), "The roots.")
             .answers_as(200, "application/pem-certificate-chain", text(), ""),
         get("/v1/connect/ca/configuration", "read_ca_configuration", "Read the settings of the CA")
-            .reading()
             .answers(configuration(), "The settings, including your own `PrivateKey`."),
         put("/v1/connect/ca/configuration", "write_ca_configuration", "Replace the settings of the CA")
             .about("A different key or root certificate rotates the root.")
-            .in_datacenter()
             .body(configuration())
             .answers_empty(200, "The settings are in effect.")
             .fails(500, "A setting is invalid."),
@@ -96,9 +88,9 @@ fn roots() -> Value {
 }
 
 fn configuration() -> Value {
-    let mut settings = object(
+    let settings = object(
         "CaSettings",
-        "The settings of the CA. Unknown ones are stored, and cause a warning in the log.",
+        "The settings of the CA.",
         [
             optional("LeafCertTTL", duration(), "The life of a leaf, from `1h` to `8760h`; `72h` by default."),
             optional("IntermediateCertTTL", duration(), "The life of intermediates; `8760h` by default."),
@@ -116,7 +108,6 @@ fn configuration() -> Value {
             optional("SkipValidate", boolean(), "Allows any TTL from 5 s, for tests."),
         ],
     );
-    settings["$defs"]["CaSettings"]["additionalProperties"] = true.into();
     object(
         "CaConfiguration",
         "The configuration of the CA.",

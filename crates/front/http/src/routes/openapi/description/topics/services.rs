@@ -29,7 +29,6 @@ fn check(operation: Operation) -> Operation {
 
 fn deregistering(operation: Operation) -> Operation {
     operation
-        .flag("must-exist", "Makes an unknown id an error even while ACLs are off.")
         .answers_empty(200, "It is gone.")
         .fails(404, "The id is unknown, and either ACLs are on or `must-exist` was given.")
 }
@@ -41,7 +40,6 @@ fn instances() -> Vec<Operation> {
                 "This replaces an instance with the same `ID`.
                 The agent keeps the request's token to write the catalog.",
             )
-            .flag("replace-existing-checks", "Removes the instance's checks that the body doesn't have.")
             .body(request::<ServiceDefinition>())
             .answers_empty(200, "It is registered, and on the agent's disk.")
             .fails(500, "Script checks are off, or no port is left for the sidecar.")
@@ -51,12 +49,9 @@ fn instances() -> Vec<Operation> {
             .with(instance)
             .with(deregistering),
         get("/v1/agent/services", "list_agent_services", "List the agent's instances")
-            .filter("an instance")
             .answers(map(answer::<AgentService>()), "The instances by id."),
         get("/v1/agent/service/{id}", "read_agent_service", "Read an instance")
             .with(instance)
-            .query("hash", text(), "Waits until the instance's `ContentHash` differs from this.")
-            .query("wait", duration(), "How long to wait: 5 minutes by default, and at most 10.")
             .answers(answer::<AgentService>(), "The instance.")
             .header("X-Consul-ContentHash", "Its `ContentHash`.")
             .fails(404, "The id is unknown."),
@@ -78,7 +73,6 @@ fn checks() -> Vec<Operation> {
             .with(deregistering),
         get("/v1/agent/checks", "list_agent_checks", "List the agent's checks")
             .needs("`service:read` for the checks of instances, and `node:read` for the node's. Others are left out.")
-            .filter("a check")
             .answers(map(answer::<AgentCheck>()), "The checks by id."),
     ]
 }
@@ -91,23 +85,17 @@ fn reports() -> Vec<Operation> {
             .fails(404, "The check is unknown. Register it again.")
             .fails(500, "The check has no `TTL`.")
     };
-    let with_note = |operation| report(operation).query("note", text(), "The check's output.");
     vec![
         report(put("/v1/agent/check/update/{id}", "update_check", "Report the status of a TTL check"))
             .body(request::<CheckUpdate>()),
-        with_note(put("/v1/agent/check/pass/{id}", "pass_check", "Report a TTL check as passing")),
-        with_note(put("/v1/agent/check/warn/{id}", "warn_check", "Report a TTL check as warning")),
-        with_note(put("/v1/agent/check/fail/{id}", "fail_check", "Report a TTL check as critical")),
+        report(put("/v1/agent/check/pass/{id}", "pass_check", "Report a TTL check as passing")),
+        report(put("/v1/agent/check/warn/{id}", "warn_check", "Report a TTL check as warning")),
+        report(put("/v1/agent/check/fail/{id}", "fail_check", "Report a TTL check as critical")),
     ]
 }
 
 fn maintenance() -> Vec<Operation> {
-    let switch = |operation: Operation| {
-        operation
-            .required("enable", boolean(), "Whether maintenance begins or ends.")
-            .query("reason", text(), "Becomes the `Notes` of the check.")
-            .answers_empty(200, "It has begun or ended.")
-    };
+    let switch = |operation: Operation| operation.answers_empty(200, "It has begun or ended.");
     vec![
         put("/v1/agent/service/maintenance/{id}", "set_service_maintenance", "Put an instance into maintenance")
             .about("Adds a critical check, which takes the instance out of DNS and `?passing`. It survives restarts.")
@@ -133,9 +121,7 @@ fn health() -> Vec<Operation> {
     vec![verdicts(by_id, &answer::<AgentServiceHealth>()), verdicts(by_name, &list(answer::<AgentServiceHealth>()))]
 }
 
-fn verdicts(operation: Operation, schema: &Value) -> Operation {
-    let mut operation =
-        operation.query("format", one_of(&["text"]), "Answers with the status as a word, not with JSON.");
+fn verdicts(mut operation: Operation, schema: &Value) -> Operation {
     for (status, meaning) in
         [(200, "Passing."), (404, "Unknown."), (429, "Warning."), (503, "Critical, or in maintenance.")]
     {

@@ -20,7 +20,6 @@ pub(super) fn topic() -> Topic {
     let operations = vec![
         put("/v1/session/create", "create_session", "Create a session")
             .about("In a different datacenter, name one of its nodes in `Node`.")
-            .in_datacenter()
             .body(request::<SessionCreate>())
             .or_no_body()
             .answers(answer::<SessionCreated>(), "The session exists.")
@@ -30,23 +29,19 @@ pub(super) fn topic() -> Topic {
                 "Starts its `TTL` again. Renew at half the `TTL`, and stop relying on its locks if that keeps failing.",
             )
             .with(session)
-            .in_datacenter()
             .answers(sessions(), "The session, in a list of one.")
             .fails(404, "The session has ended, and its locks are lost."),
         put("/v1/session/destroy/{id}", "destroy_session", "Destroy a session")
             .about("The lock delay applies here too. To hand a lock over at once, release its key first.")
             .with(session)
-            .in_datacenter()
             .answers(always_true(), "The session is gone, or never existed."),
         get("/v1/session/info/{id}", "read_session", "Read a session")
             .with(session)
-            .blocking()
             .answers(sessions(), "The session, in a list of one. The list is empty if it has ended."),
         get("/v1/session/node/{node}", "list_node_sessions", "List the sessions of a node")
             .path("node", text(), "The node's name or id.")
-            .blocking()
             .answers(sessions(), "Its sessions."),
-        get("/v1/session/list", "list_sessions", "List all sessions").blocking().answers(sessions(), "The sessions."),
+        get("/v1/session/list", "list_sessions", "List all sessions").answers(sessions(), "The sessions."),
     ];
     Topic { name: "sessions", title: "Sessions", introduction: INTRODUCTION, operations }
 }

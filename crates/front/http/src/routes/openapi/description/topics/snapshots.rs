@@ -11,13 +11,10 @@ pub(super) const ARCHIVE: &str = "application/x-gzip";
 pub(super) fn topic() -> Topic {
     let operations = vec![
         get("/v1/snapshot", "save_snapshot", "Save a snapshot")
-            .flag("stale", "Any server answers from its own state, even without a leader.")
-            .in_datacenter()
             .answers_as(200, ARCHIVE, bytes(), "The archive. If it can't be completed, the connection is cut.")
             .header(INDEX, "The index of its state."),
         put("/v1/snapshot", "restore_snapshot", "Restore a snapshot")
             .about("This replaces the whole state, including tokens and sessions, and wakes every blocking query.")
-            .in_datacenter()
             .body_as(BYTES, bytes())
             .answers_empty(200, "It is restored.")
             .fails(413, "It takes more than 4 GiB when unpacked.")

@@ -9,9 +9,8 @@ the moment, and never wait.";
 pub(super) fn topic() -> Topic {
     let operations = vec![
         get("/v1/status/leader", "read_leader", "Find the leader")
-            .in_datacenter()
             .answers(text(), "The leader's address for other servers; empty if there is no leader."),
-        get("/v1/status/peers", "list_peers", "List the servers").in_datacenter().answers(texts(), "Their addresses."),
+        get("/v1/status/peers", "list_peers", "List the servers").answers(texts(), "Their addresses."),
         get("/v1/status/raft-health", "check_readiness", "Probe whether this server is ready")
             .about("A ready server is in contact with a leader, makes progress, and votes if it is meant to.")
             .answers_as(200, TEXT, text(), "It is ready.")

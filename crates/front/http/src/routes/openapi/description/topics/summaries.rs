@@ -15,11 +15,9 @@ pub(super) fn topic() -> Topic {
     let operations = [
         get("/v1/internal/ui/services", "summarize_services", "Sum up all services")
             .needs(SEES_INSTANCES)
-            .filter("an instance, as `/v1/health/service/{service}` lists it")
             .answers(list(answer::<ServiceSummary<GatewayLinks>>()), "The services."),
         get("/v1/internal/ui/nodes", "summarize_nodes", "List nodes with everything on them")
             .needs(SEES_INSTANCES)
-            .filter("an element of the answer")
             .answers(list(answer::<NodeInfo>()), "The nodes."),
         get("/v1/internal/ui/node/{node}", "summarize_node", "Read a node with everything on it")
             .needs(SEES_INSTANCES)
@@ -30,7 +28,6 @@ pub(super) fn topic() -> Topic {
             .answers(answer::<CatalogOverview>(), "How many nodes, instances and checks have each status."),
         get("/v1/internal/ui/service-topology/{service}", "read_topology", "Read the topology of a service")
             .path("service", text(), "The service's name.")
-            .required("kind", text(), "Empty, or `ingress-gateway`.")
             .answers(answer::<Topology>(), "An empty topology.")
             .fails(500, "The servers have `connect.enabled`, so an empty one would be wrong."),
         get("/v1/internal/federation-states", "list_federation_states", "List the datacenters that answer")
@@ -40,6 +37,6 @@ pub(super) fn topic() -> Topic {
             .answers(answer::<FederationStateAnswer>(), "It answers.")
             .answers_empty(404, "It is unknown, or can't be reached."),
     ];
-    let operations = operations.map(Operation::blocking).into();
+    let operations = operations.into();
     Topic { name: "summaries", title: "Summaries", introduction: INTRODUCTION, operations }
 }

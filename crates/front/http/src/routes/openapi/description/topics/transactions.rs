@@ -4,6 +4,7 @@ use quorate_api::{HealthCheck, KvPair, Node, NodeService, TxnError, TxnOperation
 use serde_json::Value;
 
 use super::prelude::*;
+use crate::routes::dry_run::DryRunView;
 
 const INTRODUCTION: &str = "
 A transaction applies several operations on keys and the catalog, either all of them or none. They run in order, and
@@ -27,7 +28,7 @@ each sees what the earlier ones wrote. By default, a transaction has at most 128
 | `delete-cas` | deletes | `Index` | the key has a different `ModifyIndex` | none |
 | `delete-tree` | deletes a prefix | | | none |
 
-The verbs that write also take `Flags`.
+The verbs that write a value also take `Flags`. An operation with a field that its verb doesn't use is refused.
 
 ## Verbs for nodes, instances and checks
 
@@ -40,12 +41,13 @@ The verbs that write also take `Flags`.
 | `delete-cas` | deletes it | it is missing, or has a different `ModifyIndex` than the request | none |";
 
 pub(super) fn topic() -> Topic {
+    let outcome = || either([outcome(), answer::<DryRunView<'_>>()]);
     let run = put("/v1/txn", "run_transaction", "Run a transaction")
         .about("The consistency modes apply if it only reads. It may read 64 MiB of keys, and as much of the catalog.")
-        .needs("Each operation needs `read` or `write` on its key, node or service. A denied one fails with 409.")
-        .reading()
+        .needs("Each operation needs `read` or `write` on its key, node or service. A denied one fails with 409, and a dry run with 403.")
         .body(list(request::<TxnOperation>()))
-        .answers(outcome(), "All operations were applied.")
+        .answers(outcome(), "All operations were applied, or with `dry-run` would be.")
+        .fails(501, "A server is too old for `dry-run`.")
         .answers_as(409, JSON, outcome(), "Nothing was changed. `Errors` says why.")
         .fails(413, "There are too many operations, or the body or a value is too large.");
     Topic { name: "transactions", title: "Transactions", introduction: INTRODUCTION, operations: vec![run] }

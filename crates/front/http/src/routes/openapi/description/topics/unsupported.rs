@@ -30,12 +30,11 @@ fn empty() -> Vec<Operation> {
         )
         .fails(500, "The gateway has services."),
         get("/v1/internal/ui/exported-services", "list_services_for_peer", "List the services for a peer")
-            .required("peer", text(), "Any name.")
             .fails(500, "`peer` is missing."),
     ];
     let gateways = get("/v1/internal/federation-states/mesh-gateways", "list_mesh_gateways", "List mesh gateways");
     let lists = lists.into_iter().map(|operation| operation.answers(empty_list(), "`[]`."));
-    lists.chain([gateways.answers(empty_object(), "`{}`.")]).map(Operation::blocking).collect()
+    lists.chain([gateways.answers(empty_object(), "`{}`.")]).collect()
 }
 
 fn refused() -> Vec<Operation> {
