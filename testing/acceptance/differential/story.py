@@ -43,6 +43,13 @@ LATE_SECONDS = 1.0
 UNTIL_SECONDS_MAX = 30.0
 # How Quorate's agent refuses a write that Consul 1.8 would accept without understanding it.
 TOO_NEW = re.compile(rb"Consul 1\.8|with PeerName in them|must not be a wildcard for Connect|Targets cannot be populated")
+# How Quorate refuses a request of which Consul would drop a part. None of these texts is Consul's.
+WOULD_BE_DROPPED = re.compile(
+    rb"^Unknown query parameter|^The query parameter|^This route |^Invalid value for \?.*: |^Operation \d+ of the transaction"
+    rb"|^The (Token in the )?body is|^Give either|^The ID of a new|^Query ID in URL|^A clone takes only|^node-meta has two"
+    rb'|^Invalid check status "|^Unknown check state|^Unknown setting|json: there is more text|is given twice, with different'
+    rb'|json: unknown field "PeerName"|json: unknown field .*; did you mean|of type time\.Duration$'
+)
 
 
 @dataclass(frozen=True)
@@ -52,6 +59,10 @@ class Case:
     area: str
     name: str
     story: object
+
+
+def would_be_dropped(answer) -> bool:
+    return isinstance(answer, Answer) and answer.status == 400 and bool(WOULD_BE_DROPPED.search(answer.body))
 
 
 def case(story):
@@ -177,11 +188,15 @@ class Both:
             answer = exchange(self.subject, method, target, payload, headers, chunked)
             if isinstance(answer, Answer) and answer.status == 500 and TOO_NEW.search(answer.body):
                 return self._withhold(f"{method} {target}", answer)
+            if would_be_dropped(answer):
+                return self._withhold(f"{method} {target}", answer)
             answers = [exchange(self.reference, method, target, payload, headers, chunked), answer]
         elif until is None:
-            ask = lambda: [exchange(side, method, target, payload, headers, chunked) for side in self.sides]  # noqa: E731
+            ask = lambda: self._ask(method, target, payload, headers, chunked)  # noqa: E731
             differ = lambda answers: self._compared(answers, view_of(target, **view))[0]  # noqa: E731
             answers = once_up_to_date(ask, differ) if MAY_BE_LATE.search(str(target)) else ask()
+            if answers[0] is answers[1]:
+                return self._withhold(f"{method} {target}", answers[1])
         else:
             # At the same time, so that each is measured from the step before.
             with ThreadPoolExecutor(2) as pool:
@@ -193,6 +208,14 @@ class Both:
                 never = Disagreement("until", f"reached within {UNTIL_SECONDS_MAX} s", f"{side.name}: not reached")
                 self.outcomes[-1].disagreements.append(never)
         return Step(self, answers)
+
+    def _ask(self, method: str, *request) -> list:
+        """The answers of both. If Quorate refuses what Consul would drop in part, its refusal stands for both."""
+        early = exchange(self.reference, method, *request) if method == "GET" else None
+        answer = exchange(self.subject, method, *request)
+        if would_be_dropped(answer):
+            return [answer, answer]
+        return [early or exchange(self.reference, method, *request), answer]
 
     def _withhold(self, what: str, refusal: Answer) -> "Step":
         """Keeps a write from the reference, so that both sides go on with the same data. The refusal must be listed."""

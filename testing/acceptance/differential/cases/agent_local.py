@@ -196,7 +196,7 @@ def services_of_every_generation(both):
     both.get("/v1/agent/services?dc=elsewhere&index=x&wait=x")
     for service in ["web", "api1", "six", "with%2Fslash", "with/slash", "px", "native", "sn", "none", "", "WEB"]:
         both.get(f"/v1/agent/service/{service}")
-    both.get("/v1/catalog/services", until=lambda services: "trailing" in services and "dc" in services)
+    both.get("/v1/catalog/services", until=lambda services: "loud" in services)
     for service in ["api", "six", "host", "socket", "snake", "px"]:
         both.get(f"/v1/catalog/service/{service}")
 
@@ -422,7 +422,7 @@ def checks_that_a_registration_leaves_out(both):
     both.put(CHECK, {"ID": "own", "Name": "own", "TTL": "1m", "ServiceID": "a"})
     register(both, Name="a", Check={"CheckID": "three", "TTL": "1m"})
     both.get("/v1/agent/checks", select=sorted)
-    for value in ["=bogus", "=1", "=false"]:
+    for value in ["=bogus", "=0", "=false"]:
         both.put(REGISTER + f"?replace-existing-checks{value}", {"Name": "a", "Check": {"CheckID": "four", "TTL": "1m"}})
         both.get("/v1/agent/checks", select=sorted)
     both.put(REGISTER + "?replace-existing-checks=true", {"Name": "a", "Check": {"CheckID": "two", "TTL": "1m"}})
@@ -478,7 +478,7 @@ def maintenance_of_the_node(both):
     register(both, Name="web")
     for query in ["", "?enable=", "?enable=x", "?enable=false", "?reason=x"]:
         both.put(f"/v1/agent/maintenance{query}")
-    both.put("/v1/agent/maintenance?enable=true&ns=x")
+    both.put("/v1/agent/maintenance?enable=true")
     both.get("/v1/agent/checks")
     both.put("/v1/agent/maintenance?enable=true&reason=late")
     both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Notes", "Type", "Status"))

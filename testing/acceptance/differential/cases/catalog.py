@@ -317,7 +317,7 @@ def checks_in_odd_forms(both):
         {"Name": "named"},
         {"CheckID": "id-only"},
         {"CheckID": "bogus", "Name": "b", "Status": "bogus"},
-        {"CheckID": "upper", "Name": "b", "Status": "PASSING"},
+        {"CheckID": "upper", "Name": "b", "Status": "PASSING", "unknown"},
         {"CheckID": "svc", "Name": "s", "ServiceID": "web1", "ServiceName": "lies", "ServiceTags": ["lies"]},
         {"CheckID": "typed", "Name": "t", "Type": "custom", "Interval": "10s", "Timeout": "1s", "ExposedPort": 99},
         {"CheckID": "tcp", "Name": "t", "Definition": {"TCP": "x:1", "Interval": "1m"}},

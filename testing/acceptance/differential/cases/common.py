@@ -249,13 +249,13 @@ def another_datacenter(both):
     both.put("/v1/snapshot?dc=elsewhere")
     both.put("/v1/catalog/register", {"Datacenter": "elsewhere", "Node": "far", "Address": "10.0.0.1"})
     both.put("/v1/catalog/deregister", {"Datacenter": "elsewhere", "Node": "far"})
-    both.put("/v1/catalog/register?dc=elsewhere", {"Node": "near", "Address": "10.0.0.1"})
     both.put("/v1/catalog/register", {"Datacenter": "dc1", "Node": "near", "Address": "10.0.0.2"})
     both.get("/v1/catalog/nodes")
     both.get("/v1/kv/common?dc=elsewhere&index=x")
     both.get("/v1/kv/common?dc=elsewhere&ns=foo")
     both.get("/v1/kv/?dc=elsewhere")
     both.get("/v1/agent/self?dc=elsewhere", select=lambda body: body["Config"])
+    both.put("/v1/catalog/register?dc=elsewhere", {"Node": "near", "Address": "10.0.0.1"})
 
 
 @case

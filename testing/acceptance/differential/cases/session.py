@@ -30,13 +30,14 @@ def create_and_look(both, body):
 @case
 def a_plain_session(both):
     create_and_look(both, None)
-    for body in ["", "{}", "null", "{} trailing", '{"Unknown":1}', '{"ID":"mine"}', '{"CreateIndex":77}', " {} "]:
+    for body in ["", "{}", "null", " {} ", '{"CreateIndex":0,"Namespace":""}']:
         create_and_look(both, body)
-    create_and_look(both, '{"Namespace":"team","Partition":"p"}')
+    for body in ["{} trailing", '{"ID":"mine"}', '{"Unknown":1}', '{"CreateIndex":77}', '{"Namespace":"team"}']:
+        both.put("/v1/session/create", body)
 
 
 @case
-def a_body_in_chunks_is_not_read(both):
+def a_body_in_chunks(both):
     session = both.put("/v1/session/create", '{"Name":"chunked"}', chunked=True).take("ID")
     info(both, session)
 
@@ -139,9 +140,9 @@ def service_checks(both):
     register(both, Node="host", Address="10.0.0.1", Service=service, Check=check)
     for value in ['[{"ID":"web-ok"}]', '[{"ID":"missing"}]', "[]", "null", '["web-ok"]', '[{"ID":""}]', "[{}]"]:
         create_and_look(both, f'{{"Node":"host","NodeChecks":[],"ServiceChecks":{value}}}')
-    create_and_look(both, '{"Node":"host","NodeChecks":[],"ServiceChecks":[{"ID":"web-ok","Namespace":"team"}]}')
     create_and_look(both, '{"Node":"host","NodeChecks":["web-ok"]}')
     create_and_look(both, '{"Node":"host","NodeChecks":[],"servicechecks":[{"id":"web-ok"}]}')
+    both.put("/v1/session/create", '{"Node":"host","NodeChecks":[],"ServiceChecks":[{"ID":"web-ok","Namespace":"team"}]}')
 
 
 @case
@@ -155,7 +156,7 @@ def a_critical_check_is_refused(both):
 
 @case
 def a_check_in_an_unknown_state(both):
-    register(both, Node="host", Address="10.0.0.1", Check={"CheckID": "c", "Name": "c", "Status": "maintenance"})
+    register(both, Node="host", Address="10.0.0.1", Check={"CheckID": "c", "Name": "c", "Status": "unknown"})
     both.put("/v1/session/create", {"Node": "host", "NodeChecks": ["c"]})
 
 

@@ -119,7 +119,7 @@ fn control() -> Vec<Operation> {
             )
             .fails(500, "The configuration has these errors, and nothing has changed."),
         put("/v1/agent/token/{purpose}", "set_agent_token", "Set one of the agent's tokens")
-            .about("It lasts until the agent stops, unless `acl.enable_token_persistence` is on.")
+            .about("It is saved and survives a restart, unless `acl.enable_token_persistence` is false.")
             .path("purpose", purposes, "[What the agent uses it for](../../operating/acl.md).")
             .body(request::<AgentToken>())
             .answers_empty(200, "The agent uses it.")

@@ -58,7 +58,8 @@ fn entries() -> Vec<Operation> {
             .body(any_entry())
             .answers(boolean(), "Whether it was written.")
             .header(WARNING.0, WARNING.1)
-            .fails(500, "The entry is invalid, or doesn't fit the others.")
+            .fails(400, "A field is unknown, or its value can't work.")
+            .fails(500, "The entry is incomplete, or doesn't fit the others.")
             .in_mesh(),
         get("/v1/config/{kind}/{name}", "read_config_entry", "Read an entry")
             .with(by_name)

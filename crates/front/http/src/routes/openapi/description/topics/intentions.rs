@@ -111,7 +111,7 @@ fn intention() -> Value {
         ("DestinationName", "The service that it connects to, or `*`."),
         ("Description", "For people to read."),
         ("Permissions", PERMISSIONS),
-        ("JWT", "Tokens that requests must carry. Quorate does not verify them, so this denies."),
+        ("JWT", "Refused unless it is empty. A stored one denies, since Quorate verifies no tokens."),
         ("Precedence", PRECEDENCE),
         ("SourceType", "Always `consul`."),
         ("SourceNS", "Always `default`."),
@@ -137,7 +137,7 @@ pub(super) fn entry_fields(entry: &Value) -> Vec<Field> {
         ("Precedence", PRECEDENCE),
         ("Type", "Always `consul`."),
         ("Peer", "A peered cluster. This denies a source with that name from a different trust domain."),
-        ("SamenessGroup", "A group of clusters. This denies the source, unless it has an intention of its own."),
+        ("SamenessGroup", "Refused unless it is empty. A stored one denies the source, unless that has its own intention."),
         ("LegacyID", "Its id, if it was created with one."),
         ("LegacyMeta", "The `Meta` of an intention with an id."),
         ("LegacyCreateTime", "When an intention with an id was created."),
@@ -145,6 +145,6 @@ pub(super) fn entry_fields(entry: &Value) -> Vec<Field> {
     ];
     let source = record("IntentionSource", "An intention within its entry.", inside(entry, "Sources"), NOTES);
     let source = extended(source, [field("Name", text(), "The service that connects, or `*`."), action()]);
-    let tokens = "Tokens that requests must carry. Quorate does not verify them, so this denies every source.";
+    let tokens = "Refused unless it is empty. A stored one denies every source.";
     vec![field("Sources", list(source), "The intentions."), optional("JWT", inside(entry, "JWT").clone(), tokens)]
 }
