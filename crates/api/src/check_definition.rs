@@ -155,16 +155,16 @@ pub struct ServiceCheckDefinition {
     /// Unique on the agent. By default `service:ID`, or `service:ID:1` and so on if the instance has several.
     #[serde(rename = "CheckID", skip_serializing_if = "String::is_empty")]
     pub id: String,
-    /// Ignored.
+    /// Must be empty, or the id of the instance itself.
     #[serde(rename = "ServiceID", alias = "service_id", skip_serializing)]
     pub service_id: String,
     /// Whether `HTTP` does not follow redirects.
     #[serde(skip_serializing_if = "is_false")]
     pub disable_redirects: bool,
-    /// Accepted for other clients' sake; leave it out.
+    /// Must be empty.
     #[serde(rename = "ProxyHTTP", skip_serializing_if = "String::is_empty")]
     pub proxy_http: String,
-    /// Accepted for other clients' sake; leave it out.
+    /// Must be empty.
     #[serde(rename = "ProxyGRPC", skip_serializing_if = "String::is_empty")]
     pub proxy_grpc: String,
 }

@@ -299,7 +299,7 @@ impl<'de> Deserializer<'de> for &mut Decoder<'_> {
         if name.starts_with("struct {") {
             self.is_loose = name.ends_with(" loose");
         }
-        let members = if is_object { self.members(fields)? } else { Vec::new() };
+        let members = if is_object { self.members(name, fields)? } else { Vec::new() };
         let end = self.at;
         let value = visitor.visit_map(Members {
             decoder: self,
@@ -325,7 +325,7 @@ impl<'de> Deserializer<'de> for &mut Decoder<'_> {
 
 impl Decoder<'_> {
     /// The fields that the object here contains, each once, with the positions of their values. Skips the object.
-    fn members(&mut self, fields: &'static [&'static str]) -> Result<Vec<Member>, Error> {
+    fn members(&mut self, container: &str, fields: &'static [&'static str]) -> Result<Vec<Member>, Error> {
         let mut members: Vec<Member> = Vec::new();
         // The first unknown key is an error, so there is no need to note more. A body may contain a great many.
         let mut has_unknown = false;
@@ -341,7 +341,7 @@ impl Decoder<'_> {
             let exact = fields.iter().find(|field| **field == key);
             let field = exact.or_else(|| fields.iter().find(|field| field.eq_ignore_ascii_case(&key)));
             let verdict = match (self.source, field) {
-                (Source::Request, _) => request::judge(&key, value, field.is_some()),
+                (Source::Request, _) => request::judge(container, &key, value, field.is_some()),
                 (Source::Stored, Some(_)) => Verdict::Read,
                 (Source::Stored, None) if self.is_loose => Verdict::Skip,
                 (Source::Stored, None) => Verdict::Refuse,

@@ -50,14 +50,17 @@ pub(super) enum Verdict {
     Refuse,
 }
 
-/// Judges a key by its value, which is JSON text. `is_field` says whether the type has it.
-pub(super) fn judge(key: &str, value: &[u8], is_field: bool) -> Verdict {
+/// The targets of a prepared query are judged together, when the query is validated.
+const FAILOVER_TARGET: &str = "structs.QueryFailoverTarget";
+
+/// Judges a key of a container by its value, which is JSON text. `is_field` says whether the container has it.
+pub(super) fn judge(container: &str, key: &str, value: &[u8], is_field: bool) -> Verdict {
     let is_among = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(key));
     // There is one namespace and one partition, and there are no peers.
     let is_tenancy = is_among(&["Namespace", "Partition"]);
     let is_unset = || is_empty(value) || is_tenancy && value.eq_ignore_ascii_case(b"\"default\"");
     if is_field {
-        let is_elsewhere = (is_tenancy || is_among(&["PeerName"])) && !is_unset();
+        let is_elsewhere = (is_tenancy || is_among(&["PeerName"])) && !is_unset() && container != FAILOVER_TARGET;
         return if is_elsewhere { Verdict::Refuse } else { Verdict::Read };
     }
     if is_among(&CONSUL_FIELDS) && is_unset() { Verdict::Skip } else { Verdict::Refuse }

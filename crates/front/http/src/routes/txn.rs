@@ -8,13 +8,12 @@ use bytes::Bytes;
 use hyper::StatusCode;
 use hyper::header::HeaderValue;
 use quorate_api as api;
-use quorate_api::go_json;
 use quorate_protocol::{Freshness, InvalidStep, Txn, TxnAnswer, calls, validate};
 use quorate_state::{CatalogVerb, Check, KeyOperation, KeyValue, KeyVerb, TxnError, TxnOperation, TxnResult};
 use serde::Serialize;
 
 use super::{dry_run, registration};
-use crate::call::Call;
+use crate::call::{Call, without_namespace};
 use crate::encode;
 use crate::go::quote;
 use crate::reply::{self, Outcome, Refused, Reply};
@@ -54,8 +53,7 @@ fn forget_service_names(txn: &mut Txn) {
 }
 
 fn decode(body: &[u8], datacenter: &str, limits: &Limits) -> Result<Txn, Refused> {
-    let api::TxnOperations(wanted) =
-        go_json::from_request(body).map_err(|error| Refused::bad_request(format!("Failed to parse body: {error}")))?;
+    let api::TxnOperations(wanted) = without_namespace(body, "Failed to parse body")?;
     let most = limits.txn_operations_max;
     if wanted.len() > most {
         let text = format!("Transaction contains too many operations ({} > {most})", wanted.len());

@@ -137,7 +137,10 @@ pub(super) fn entry_fields(entry: &Value) -> Vec<Field> {
         ("Precedence", PRECEDENCE),
         ("Type", "Always `consul`."),
         ("Peer", "A peered cluster. This denies a source with that name from a different trust domain."),
-        ("SamenessGroup", "Refused unless it is empty. A stored one denies the source, unless that has its own intention."),
+        (
+            "SamenessGroup",
+            "Refused unless it is empty. A stored one denies the source, unless that has its own intention.",
+        ),
         ("LegacyID", "Its id, if it was created with one."),
         ("LegacyMeta", "The `Meta` of an intention with an id."),
         ("LegacyCreateTime", "When an intention with an id was created."),
