@@ -135,18 +135,25 @@ def all_datacenters_at_once(both: Both) -> None:
 @case
 def the_datacenter_in_a_body(both: Both) -> None:
     with federated(both, OPEN) as at:
-        for query, datacenter in (("dc2", ""), ("", "dc2"), ("dc3", "dc2"), ("dc9", "dc2"), ("dc2", "dc9"), ("dc2", "dc1")):
+        for query, datacenter in (("dc2", "dc2"), ("", "dc2"), ("dc3", "dc2"), ("dc9", "dc2"), ("dc2", "dc9"), ("dc2", "dc1")):
             for route, more in (("register", {"Address": "10.0.0.1"}), ("deregister", {})):
                 at["c1"].put(f"/v1/catalog/{route}?dc={query}", {"Node": "far", "Datacenter": datacenter} | more)
                 for name in ("s1", "s2", "s3"):
                     with at[name].noting(f"after {route} with {query!r} and {datacenter!r} in the body"):
                         at[name].get("/v1/catalog/node/far")
+        at["c1"].put("/v1/catalog/register?dc=dc2", {"Node": "far", "Address": "10.0.0.1"})
+        for name in ("s1", "s2"):
+            with at[name].noting("only in the query"):
+                at[name].get("/v1/catalog/node/far", select=lambda node: {"IsThere": bool(node)})
+        for datacenter in ("dc1", "dc2"):
+            at["c1"].put("/v1/catalog/deregister", {"Node": "far", "Datacenter": datacenter})
 
 
 @case
 def agent_routes_stay_local(both: Both) -> None:
     with federated(both, OPEN) as at:
         at["c1"].put("/v1/agent/service/register?dc=dc2", {"Name": "local"})
+        at["c1"].put("/v1/agent/service/register?dc=dc1", {"Name": "local"})
         at["c1"].get("/v1/catalog/service/local", until=bool)
         for route in ("agent/services", "agent/checks", "agent/health/service/name/local", "catalog/service/local"):
             at["c1"].get(f"/v1/{route}?dc=dc2")

@@ -51,11 +51,13 @@ pub(super) fn check(operation: &TxnOperation, datacenter: &str) -> Result<(), Un
 fn check_key(kv: &TxnKv) -> Result<(), Unused> {
     const WRITES: &[&str] = &["set", "cas", "lock", "unlock"];
     let Some(verb) = KEY_VERBS.iter().copied().find(|verb| *verb == kv.verb) else { return Ok(()) };
+    // Some clients fill in a value for every verb. A plain read can't be mistaken for one that compares it.
+    let is_read = verb.starts_with("get");
     let fields: [(_, _, &[&str]); 4] = [
         ("Index", kv.index != 0, &["cas", "check-index", "delete-cas"]),
         ("Session", !kv.session.is_empty(), &["lock", "unlock", "check-session"]),
-        ("Value", kv.value.as_ref().is_some_and(|value| !value.0.is_empty()), WRITES),
-        ("Flags", kv.flags != 0, WRITES),
+        ("Value", !is_read && kv.value.as_ref().is_some_and(|value| !value.0.is_empty()), WRITES),
+        ("Flags", !is_read && kv.flags != 0, WRITES),
     ];
     match fields.into_iter().find(|(_, is_given, verbs)| *is_given && !verbs.contains(&verb)) {
         Some((field, _, verbs)) => Err(Unused::Field { verb, field, verbs }),
