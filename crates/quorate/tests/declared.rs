@@ -37,17 +37,18 @@ impl Probe {
 
 /// A flag needs none of these, and nor does a parameter that the route's valid request has.
 const PROBES: &[Probe] = &[
-    probe("GET kv/", "separator=b").beside("keys"),
-    probe("GET kv/", "seperator=b").beside("keys"),
+    probe("GET kv/", "separator=o").beside("keys"),
+    probe("GET kv/", "seperator=o").beside("keys"),
     probe("PUT kv/", "flags=7").then("kv/zebra"),
     probe("PUT kv/", "acquire=nobody"),
     probe("PUT kv/", "release=nobody"),
     probe("DELETE kv/", "recurse").beside("dry-run"),
+    probe("DELETE kv/", "cas=1").beside("dry-run"),
+    probe("PUT config", "cas=x"),
     probe("PUT grid/", "dc=nowhere").beside("dry-run"),
     probe("PUT operator/datacenters/accept", "config-entries").beside("acls"),
     probe("PUT agent/check/", "note=seen").then("agent/checks"),
     probe("PUT agent/service/register", "replace-existing-checks").then("agent/checks"),
-    probe("PUT agent/", "reason=work").beside("enable=true").then("agent/checks"),
     probe("PUT catalog/register", "node-meta=a:b").then("catalog/nodes"),
     probe("PUT event/fire/", "node=("),
     probe("PUT event/fire/", "service=("),
@@ -66,8 +67,6 @@ const PROBES: &[Probe] = &[
     probe("GET acl/tokens", "policy=x"),
     probe("GET acl/roles", "policy=x"),
     probe("GET acl/tokens", "role=x"),
-    probe("GET operator/doctor", "ignore=single-server,no-backup"),
-    probe("GET query/", "near=far"),
     probe("", "near=far"),
     probe("", "dc=nowhere"),
     probe("", "stale").beside("consistent"),
@@ -80,7 +79,6 @@ const PROBES: &[Probe] = &[
     probe("", "limit=x"),
     probe("", "before=x"),
     probe("", "relay-factor=6"),
-    probe("", "successor=a:b:c"),
     probe("", "compile-dc=west"),
     probe("", "node-meta=other:node"),
     probe("", "tag=other"),
@@ -96,8 +94,24 @@ const PROBES: &[Probe] = &[
     probe("", "address=other"),
 ];
 
-/// The parameters that one agent can't show, with the test that does.
+/// The parameters that this agent can't show, with the test that does.
 const ELSEWHERE: &[(&str, &[&str], &str)] = &[
+    ("GET acl/binding-rules", &["authmethod"], "acceptance/differential: acl_login"),
+    ("GET acl/explain", &["name"], "acceptance/explain"),
+    ("GET changes", &["leader"], "none: it takes a server without a leader"),
+    ("GET explain/connection", &["path", "method"], "acceptance/envoy"),
+    ("GET failover/", &["cluster", "successor"], "acceptance/failover"),
+    ("POST failover/takeover", &["successor"], "acceptance/failover"),
+    ("GET internal/ui/service-topology/", &["index", "wait"], "acceptance/differential: ui, without a mesh"),
+    ("GET operator/doctor", &["ignore"], "acceptance/doctor"),
+    ("GET operator/keyring", &["local-only"], "acceptance/differential: wan_members"),
+    ("GET operator/usage", &["global"], "acceptance/datacenters"),
+    ("GET query/", &["near"], "acceptance/differential: query"),
+    ("PUT agent/force-leave/", &["prune"], "acceptance/operations"),
+    ("PUT agent/", &["reason"], "acceptance/differential: agent_local"),
+    ("PUT agent/", &["must-exist"], "commands::, without ACLs"),
+    ("PUT history/undo/", &["prefix", "partial", "dry-run"], "history::"),
+    ("PUT operator/datacenters/promote/", &["force"], "acceptance/datacenters"),
     ("GET agent/monitor", &["loglevel", "logjson"], "acceptance/cli: its answer never ends"),
     ("GET operator/migration", &["server", "depth", "join"], "acceptance/migration-servers"),
     ("PUT operator/migration", &["server", "epoch", "join"], "acceptance/migration-servers"),
@@ -212,6 +226,8 @@ fn each_declared_parameter_changes_something() {
     for Declaration { method, pattern, takes, .. } in routes {
         let route = format!("{method} {}", pattern.trim_start_matches("/v1/"));
         let (target, body) = filled.request(method, pattern);
+        // The agent merges the defaults into its own proxies by itself.
+        let target = target.replace("node-services/zebra", "node-services/close");
         let (path, query) = target.split_once('?').unwrap_or((&target, ""));
         let query = query.split('&').map(str::to_owned).collect();
         let request = Request { filled: &filled, method, path: path.to_owned(), query, body: body.to_string() };

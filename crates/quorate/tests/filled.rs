@@ -110,6 +110,8 @@ impl Filled {
             "/v1/internal/ui/service-topology/" => "zebra?kind=",
             "/v1/agent/maintenance" => "?enable=true",
             "/v1/agent/service/maintenance/" => "zebra?enable=true",
+            "/v1/acl/token/" if method == "GET" => "00000000-0000-0000-0000-000000000002",
+            "/v1/internal/ui/exported-services" => "?peer=other",
             "/v1/acl/token/" | "/v1/acl/policy/" | "/v1/acl/role/" | "/v1/acl/binding-rule/" => ID,
             _ if pattern.ends_with('/') => NAME,
             _ => "",
@@ -123,6 +125,7 @@ impl Filled {
             "/v1/agent/connect/authorize" => {
                 json!({ "Target": NAME, "ClientCertURI": "spiffe://a/ns/default/dc/a/svc/a" })
             }
+            "/v1/internal/acl/authorize" => json!([{ "Resource": "key", "Access": "read" }]),
             "/v1/config" => json!({ "Kind": "service-defaults", "Name": NAME }),
             "/v1/connect/intentions" | "/v1/connect/intentions/" => Self::intention(),
             "/v1/coordinate/update" => Self::coordinate(),

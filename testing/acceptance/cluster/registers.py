@@ -89,7 +89,7 @@ class Registers(Client):
         # If the first half is as expected, so is the second.
         verbs = [verb, "set" if verb == "cas" else verb]
         operations = [
-            {"KV": {"Verb": each, "Key": key, "Value": encoded, "Index": index}}
+            {"KV": {"Verb": each, "Key": key, "Value": encoded, "Index": index if each == "cas" else 0}}
             for each, key in zip(verbs, keys, strict=True)
         ]
         return self.ask(agent, "PUT", "/v1/txn", json.dumps(operations).encode(), also=(409,)).status == 200

@@ -46,8 +46,12 @@ def changes_take_effect_without_a_restart():
         reaches(outer, "db")
         same(outer.stat().st_mode & 0o777, 0o600)
 
-        mesh.register("web", own, {"Config": {"bind_port": "many"}}, public)
-        web.logs("bind_port must be a whole number")
+        try:
+            mesh.register("web", own, {"Config": {"bind_port": "many"}}, public)
+        except AssertionError as refusal:
+            assert "bind_port: it must be a whole number" in str(refusal), refusal
+        else:
+            raise AssertionError("a port that is no number was accepted")
         reaches(second, "db")
 
         # Consul documents these three, and its proxy ignores them.

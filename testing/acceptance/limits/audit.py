@@ -148,7 +148,7 @@ def removed_files_come_back_and_other_files_stay(stage):
 def events_show_what_acted(stage):
     agent = stage.start(AUDIT)
     padding = "&".join(f"dummy{number}=1" for number in range(30)) + "&pretty" * 30
-    same(agent.ask("DELETE", f"/v1/kv/{'%61' * 1000}%2Fb?{padding}&recurse").status, 200)
+    same(agent.ask("DELETE", f"/v1/kv/{'%61' * 1000}%2Fb?{padding}&recurse").status, 400)
     request = completed(agent, f"/v1/kv/{'a' * 1000}/b")["request"]
     same([request["query_params"], request["unknown_params"]], [{"pretty": "", "recurse": ""}, 30])
     agent.ask("GET", f"/v1/health/service/web?tag=a&tag=b&index={'0' * 300}7&index=8&wait=1ms")
@@ -192,8 +192,14 @@ def no_log_has_a_secret_wherever_it_was_put(stage):
     # Other ids are shown by an agent that can tell.
     key = "/v1/kv/adf4238a-882b-9ddc-4a9d-5b6758e4159e"
     for agent, endpoint, accessor in [(server, key, token["AccessorID"]), (client, "/v1/kv/adf4238a-<hidden>", "<hidden>")]:
-        agent.ask("GET", f"{key}?accessor={token['AccessorID']}")
-        same(completed(agent, endpoint)["request"]["query_params"], {"accessor": accessor})
+        agent.ask("GET", key)
+        completed(agent, endpoint)
+        agent.ask("GET", f"/v1/acl/explain?accessor={token['AccessorID']}&name=last")
+        agent.ask("GET", "/v1/kv/explained")
+        completed(agent, "/v1/kv/explained")
+        lines = (agent.directory / "audit/a.json").read_text().splitlines()
+        shown = [json.loads(line)["payload"]["request"].get("query_params") for line in lines]
+        assert {"accessor": accessor, "name": "last"} in shown, shown[-4:]
 
 
 @staged

@@ -376,6 +376,7 @@ mod tests {
         const STARTED: &str = r#"
             ports { https = 8501 grpc_tls = 8503 } tls { grpc { cert_file = "a" key_file = "a" } }
             tls { https { cert_file = "a" key_file = "a" } } failover { database { user = "a" } }
+            acl { enabled = true }
         "#;
         const FRESH: &str = r#"
             ports { https = 8501 grpc_tls = 8503 } tls { grpc { cert_file = "b" key_file = "b" } }
@@ -403,6 +404,7 @@ mod tests {
             } }
             watches = [{ type = "nodes" args = ["cat"] }]
             ui_config { dashboard_url_templates { service = "https://b.example" } }
+            acl { enabled = true }
             acl { tokens { agent = "b" agent_recovery = "c" config_file_service_registration = "d" default = "e" dns = "f" } }
         "#;
         for key in quorate_config::keys::RELOADED {

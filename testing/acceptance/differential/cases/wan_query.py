@@ -35,7 +35,7 @@ def the_order_of_targets(both: Both) -> None:
     failovers = {
         "listed": {"Datacenters": ["dc2", "dc3"]},
         "reversed": {"Datacenters": ["dc3", "dc2"]},
-        "unknown": {"Datacenters": ["dc9", "DC2", "dc3"]},
+        "unknown": {"Datacenters": ["dc9", "dc8", "dc3"]},
         "only-unknown": {"Datacenters": ["dc9"]},
         "repeated": {"Datacenters": ["dc2", "dc2", "dc3"]},
         "own": {"Datacenters": ["dc1", "dc3"]},

@@ -146,7 +146,11 @@ impl Machine {
 
     /// `KIND NAME SERVICE`
     fn gateway(&mut self, words: &[&str]) {
-        let body = format!(r#"{{"Services":[{{"Name":"{}"}}]}}"#, words[2]);
+        let services = format!(r#""Services":[{{"Name":"{}"}}]"#, words[2]);
+        let body = match words[0] {
+            "ingress-gateway" => format!(r#"{{"Listeners":[{{"Port":8080,"Protocol":"http",{services}}}]}}"#),
+            _ => format!("{{{services}}}"),
+        };
         let entry = quorate_mesh::stored_entry(words[0].into(), words[1].into(), body, Stamp::default());
         let change =
             ConfigChange { since: self.state.last_change(&Topic::Config), edits: vec![ConfigEdit::Put(entry.into())] };

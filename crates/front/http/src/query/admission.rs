@@ -99,7 +99,7 @@ impl Admission<'_> {
                     None => continue,
                 },
             };
-            let value = if parameter.kind == Kind::Flag { flag_value(parameter, &value)? } else { value };
+            let value = if parameter.kind == Kind::Flag { self.flag_value(parameter, &value)? } else { value };
             if parameter.is_repeated {
                 list.pairs.push((name, value));
                 continue;
@@ -116,6 +116,13 @@ impl Admission<'_> {
             list.pairs.retain(|(name, value)| !(**value == *OFF && self.is_flag(name)));
         }
         Ok(admitted)
+    }
+
+    fn flag_value(&self, flag: &Parameter, value: &[u8]) -> Result<Box<[u8]>, BadQuery> {
+        // Python's consulate sends `recurse=None`, and others `stale=stale`. A write must say what it means.
+        let is_filler = !self.is_write && (value == b"None" || value == flag.name.as_bytes());
+        let is_on = is_filler || truth(value).ok_or_else(|| BadQuery::NotBoolean(flag.name, shown(value)))?;
+        Ok(if is_on { Box::default() } else { OFF.into() })
     }
 
     fn is_flag(&self, name: &[u8]) -> bool {
@@ -196,11 +203,6 @@ fn read_options() -> impl Iterator<Item = &'static Parameter> {
 /// The value of a flag that is off, until all repetitions have been compared. One that is on has an empty value.
 const OFF: &[u8] = b"false";
 
-fn flag_value(flag: &Parameter, value: &[u8]) -> Result<Box<[u8]>, BadQuery> {
-    let is_on = truth(value).ok_or_else(|| BadQuery::NotBoolean(flag.name, shown(value)))?;
-    Ok(if is_on { Box::default() } else { OFF.into() })
-}
-
 /// What the value of a flag says.
 fn truth(value: &[u8]) -> Option<bool> {
     match &*String::from_utf8_lossy(value).to_ascii_lowercase() {
@@ -269,6 +271,10 @@ mod tests {
         for query in ["dry-run", "_=1700000000", "_dc=1", "cache=1700000000", "nocache", "dc=dc2"] {
             assert_eq!(admit(false, query), "", "{query}");
             assert_ne!(admit(true, query), "", "{query}");
+        }
+        for query in ["recurse=None", "recurse=recurse"] {
+            assert_eq!(admit(false, query), "recurse=");
+            assert!(admit(true, query).starts_with("Invalid value"), "{query}");
         }
         assert_eq!(admit(true, "cas="), r#"The query parameter "cas" has no value; give it one, or leave it out"#);
     }

@@ -79,8 +79,22 @@ pub(super) async fn deregister(call: Call) -> Result<Outcome, Refused> {
     deregistered(&call, agent(&call).await?.deregister_check(&call.rest_text()).await)
 }
 
-async fn set_status(call: Call, status: CheckStatus) -> Result<Outcome, Refused> {
-    let note = call.parameters.first("note").into_owned();
+/// What a report may have in its body. Some clients send the note that way.
+#[derive(Default, serde::Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "CheckNote"))]
+pub(super) struct CheckNote {
+    /// The check's output, like `?note`.
+    note: String,
+}
+
+async fn set_status(mut call: Call, status: CheckStatus) -> Result<Outcome, Refused> {
+    let CheckNote { note } = call.take_decoded_or_default(DECODE_FAILED).await?;
+    let note = match call.parameters.first("note") {
+        in_query if in_query.is_empty() => note,
+        in_query if note.is_empty() || note == in_query => in_query.into_owned(),
+        _ => return Err(Refused::bad_request("The query and the body have different notes")),
+    };
     agent(&call).await?.update_ttl(&call.rest_text(), status, note).await?;
     Ok(Outcome::empty())
 }

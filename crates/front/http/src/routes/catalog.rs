@@ -1,10 +1,11 @@
 //! Nodes and services: `/v1/catalog/`.
 
 use quorate_api as api;
-use quorate_protocol::{Query, calls, done};
+use quorate_protocol::{FilterText, Query, calls, done};
 use quorate_state::{Operation, Reach};
 
-use super::{Action, narrowing, registration};
+use super::narrowing::{self, Instances};
+use super::{Action, registration};
 use crate::ask::Ask;
 use crate::call::Call;
 use crate::catalog_log::Line;
@@ -33,7 +34,9 @@ fn ask_service(call: &Call, reach: Reach) -> Result<Ask, Refused> {
     let tags = narrowing::tags(call)?;
     let meta = narrowing::node_meta(call)?;
     let filter = narrowing::filter(call);
-    let query = if reach == Reach::Mesh {
+    let query = if narrowing::instances(call) == Instances::Unserved {
+        Query::nothing(FilterText::default())
+    } else if reach == Reach::Mesh {
         Query::MeshInstances { service, tags, meta, filter }
     } else {
         Query::Instances { service, tags, meta, filter }

@@ -69,7 +69,7 @@ pub(super) const REGISTER: &[Parameter] =
         .repeated()];
 pub(super) const SERVICES: &[Parameter] =
     &[NODE_META, filter!("an instance, as `/v1/catalog/service/{service}` lists it")];
-pub(super) const INSTANCES: &[Parameter] = &[TAG, NODE_META, NEAR, filter!("an element of the answer"), DEFAULTS];
+pub(super) const INSTANCES: &[Parameter] = &[TAG, NODE_META, NEAR, filter!("an element of the answer"), DEFAULTS, PEER];
 pub(super) const NODES: &[Parameter] = &[NODE_META, NEAR, filter!("a node")];
 pub(super) const INSTANCE_FILTER: &[Parameter] = &[filter!("an instance")];
 pub(super) const NODE_SERVICES: &[Parameter] = &[filter!("an instance"), DEFAULTS];
@@ -83,6 +83,7 @@ pub(super) const HEALTH: &[Parameter] = &[
     DEFAULTS,
     PEER,
 ];
+pub(super) const INGRESS: &[Parameter] = &[PASSING, TAG, NODE_META, NEAR, filter!("an element of the answer"), PEER];
 pub(super) const CHECKS: &[Parameter] = &[NODE_META, NEAR, filter!("a check")];
 pub(super) const CHECK_FILTER: &[Parameter] = &[filter!("a check")];
 pub(super) const COORDINATES: &[Parameter] =

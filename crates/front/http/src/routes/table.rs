@@ -332,11 +332,11 @@ const ACL: &[Entry] = &[
 
 const AGENT: &[Entry] = &[
     ("/v1/agent/check/deregister/", &[put(To(Service, Write), run!(agent_checks::deregister)).with(takes::DEREGISTER)]),
-    ("/v1/agent/check/fail/", &[put(To(Service, Write), agent_checks::FAIL).with(takes::NOTE)]),
-    ("/v1/agent/check/pass/", &[put(To(Service, Write), agent_checks::PASS).with(takes::NOTE)]),
+    ("/v1/agent/check/fail/", &[put(To(Service, Write), agent_checks::FAIL).with(takes::NOTE).body()]),
+    ("/v1/agent/check/pass/", &[put(To(Service, Write), agent_checks::PASS).with(takes::NOTE).body()]),
     ("/v1/agent/check/register", &[put(To(Service, Write), run!(agent_checks::register)).body()]),
     ("/v1/agent/check/update/", &[put(To(Service, Write), run!(agent_checks::update)).body()]),
-    ("/v1/agent/check/warn/", &[put(To(Service, Write), agent_checks::WARN).with(takes::NOTE)]),
+    ("/v1/agent/check/warn/", &[put(To(Service, Write), agent_checks::WARN).with(takes::NOTE).body()]),
     ("/v1/agent/checks", &[get(Sees(Service), run!(agent_checks::list)).with(takes::CHECK_FILTER)]),
     ("/v1/agent/force-leave/", &[put(Own(Operator, Write), run!(pool::force_leave)).with(takes::FORCE_LEAVE)]),
     ("/v1/agent/health/service/id/", &[get(To(Service, Read), run!(agent_health::by_id)).with(takes::OWN_HEALTH)]),
@@ -429,7 +429,10 @@ const MESH: &[Entry] = &[
         ],
     ),
     ("/v1/health/connect/", &[get(Nothing, health::IN_MESH).discovering().with(takes::HEALTH)]),
-    ("/v1/health/ingress/", &[get(Nothing, health::INGRESS).discovering().with(takes::HEALTH)]),
+    (
+        "/v1/health/ingress/",
+        &[get(Nothing, health::INGRESS).discovering().with(takes::INGRESS).refusing(&["merge-central-config"])],
+    ),
     ("/v1/peering/", &[get(Nothing, NO_PEERING), delete(Nothing, NO_PEERING)]),
     ("/v1/peering/establish", &[post(Nothing, NO_PEERING)]),
     ("/v1/peering/token", &[post(Nothing, NO_PEERING)]),

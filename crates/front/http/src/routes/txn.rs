@@ -2,6 +2,7 @@
 
 pub(super) mod unused;
 
+use std::cell::OnceCell;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,6 +12,7 @@ use quorate_api as api;
 use quorate_protocol::{Freshness, InvalidStep, Txn, TxnAnswer, calls, validate};
 use quorate_state::{CatalogVerb, Check, KeyOperation, KeyValue, KeyVerb, TxnError, TxnOperation, TxnResult};
 use serde::Serialize;
+use serde_json::Value;
 
 use super::{dry_run, registration};
 use crate::call::{Call, without_namespace};
@@ -59,11 +61,27 @@ fn decode(body: &[u8], datacenter: &str, limits: &Limits) -> Result<Txn, Refused
         let text = format!("Transaction contains too many operations ({} > {most})", wanted.len());
         return Err(Refused::too_large(text));
     }
+    // A field that is left out is decoded like an empty one.
+    let parsed = OnceCell::new();
     for (index, operation) in wanted.iter().enumerate() {
         let refuse = |unused| Refused::bad_request(format!("Operation {index} of the transaction: {unused}"));
         unused::check(operation, datacenter).map_err(refuse)?;
+        if operation.kv.as_ref().is_some_and(|kv| kv.verb == "delete-tree" && kv.key.is_empty()) {
+            let parsed = parsed.get_or_init(|| quorate_json::value(body).unwrap_or_default());
+            if !field(field(&parsed[index], "KV"), "Key").is_string() {
+                let text =
+                    format!(r#"Operation {index} of the transaction has no Key; to delete all keys, give "Key": """#);
+                return Err(Refused::bad_request(text));
+            }
+        }
     }
     convert(wanted, limits)
+}
+
+/// A field of an object, whatever its case.
+fn field<'a>(object: &'a Value, name: &str) -> &'a Value {
+    let found = object.as_object().into_iter().flatten().find(|(key, _)| key.eq_ignore_ascii_case(name));
+    found.map_or(&Value::Null, |(_, value)| value)
 }
 
 /// Encodes the answer, on a different thread if it may be long.

@@ -23,7 +23,6 @@ use super::progress::Progress;
 use super::snapshot::{cannot_open, read_archive};
 use crate::flags::{KvExportFlags, KvImportFlags};
 use quorate_base::printable;
-use quorate_base::spelling::did_you_mean;
 
 /// A key in an export.
 #[derive(Serialize)]
@@ -53,9 +52,6 @@ struct Imported {
     #[serde(rename = "Session")]
     _session: String,
 }
-
-/// The fields that Consul's export has.
-const FIELDS: [&str; 5] = ["key", "flags", "value", "namespace", "partition"];
 
 impl Imported {
     /// Refuses a key of a different namespace or partition. Only the default ones exist, where it could overwrite a key
@@ -190,10 +186,7 @@ fn from_json(json: &[u8]) -> Result<Vec<TxnKv>, Failure> {
     let failed = "Cannot unmarshal data";
     // The decoder below ignores anything after the first value.
     quorate_json::from_slice::<IgnoredAny>(json).map_err(Failure::of(failed))?;
-    let entries: Option<Vec<Imported>> = go_json::from_slice(json).map_err(|error| {
-        let hint = error.unknown_field().map(|field| did_you_mean(field, FIELDS)).unwrap_or_default();
-        Failure::new(format!("{failed}: {error}{hint}"))
-    })?;
+    let entries: Option<Vec<Imported>> = go_json::from_slice(json).map_err(Failure::of(failed))?;
     // It also turns half of a surrogate pair into U+FFFD. Python writes bytes that are not UTF-8 that way.
     if entries.iter().flatten().any(|entry| entry.key.contains(char::REPLACEMENT_CHARACTER)) {
         quorate_json::value(json).map_err(Failure::of(failed))?;

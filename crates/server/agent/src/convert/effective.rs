@@ -134,7 +134,6 @@ fn no_unused_fields(check: &AgentCheckDefinition) -> Result<(), Ineffective> {
         ("GRPCUseTLS", check.grpc_use_tls, ("GRPC", !check.grpc.is_empty())),
         ("H2PingUseTLS", check.h2ping_use_tls == Some(true), ("H2PING", !check.h2ping.is_empty())),
         ("TLSServerName", !check.tls_server_name.is_empty(), tls),
-        ("TLSSkipVerify", check.tls_skip_verify, tls),
         ("DockerContainerID", !check.docker_container_id.is_empty(), arguments),
         ("Shell", !check.shell.is_empty(), arguments),
         ("Interval", check.interval.0 != 0, runs),
@@ -202,7 +201,6 @@ mod tests {
             (r#""TCP":"x","Interval":"1s","GRPCUseTLS":true"#, "GRPCUseTLS has no effect without GRPC"),
             (r#""TCP":"x","Interval":"1s","H2PingUseTLS":true"#, "H2PingUseTLS has no effect without H2PING"),
             (r#""TCP":"x","Interval":"1s","TLSServerName":"n""#, "TLSServerName has no effect without HTTP, TCPUseTLS"),
-            (r#""GRPC":"x","Interval":"1s","TLSSkipVerify":true"#, "TLSSkipVerify has no effect without"),
             (r#""HTTP":"x","Interval":"1s","DockerContainerID":"c""#, "DockerContainerID has no effect without Args"),
             (r#""TTL":"1s","Shell":"sh""#, "Shell has no effect without Args"),
             (r#""AliasService":"s","Interval":"1s""#, "Interval has no effect without"),
@@ -216,6 +214,14 @@ mod tests {
             let service = format!(r#"{{"Name":"web","Port":1,"Connect":{{"SidecarService":{{"Check":{check}}}}}}}"#);
             assert!(ServiceDefinition::of_stored(go_json::from_slice(service.as_bytes()).unwrap()).is_ok(), "{fields}");
         }
+    }
+
+    /// Nomad passes it on whether or not the check uses TLS.
+    #[test]
+    fn a_check_without_tls_may_skip_the_verification() {
+        let body = go_json::from_request(br#"{"Name":"c","GRPC":"x:1","Interval":"1s","TLSSkipVerify":true}"#);
+        let body: quorate_api::AgentCheckDefinition = body.unwrap();
+        assert!(CheckDefinition::try_from(body).is_ok());
     }
 
     #[test]

@@ -33,18 +33,14 @@ pub(in crate::routes) const KEY_VERBS: &[&str] = &[
 ];
 
 pub(super) fn check(operation: &TxnOperation, datacenter: &str) -> Result<(), Unused> {
-    // `set` takes a `ModifyIndex`, because clients send back the entry that they have read.
-    let (verb, index, named) = match (&operation.kv, &operation.node, &operation.service, &operation.check) {
-        (None, None, None, None) => return Ok(()),
+    // Every verb takes a whole entry, with its `ModifyIndex`, because clients send back what they have read.
+    let named = match (&operation.kv, &operation.node, &operation.service, &operation.check) {
+        (None, None, None, _) => "",
         (Some(kv), None, None, None) => return check_key(kv),
-        (None, Some(it), None, None) => (&it.verb, it.node.modify_index, &*it.node.datacenter),
-        (None, None, Some(it), None) => (&it.verb, it.service.modify_index, &*it.service.datacenter),
-        (None, None, None, Some(it)) => (&it.verb, it.check.modify_index, ""),
+        (None, Some(it), None, None) => &*it.node.datacenter,
+        (None, None, Some(it), None) => &*it.service.datacenter,
         _ => return Err(Unused::Part),
     };
-    if verb == "delete" && index != 0 {
-        return Err(Unused::Field { verb: "delete", field: "ModifyIndex", verbs: &["cas", "delete-cas"] });
-    }
     if named.is_empty() || named == datacenter { Ok(()) } else { Err(Unused::Datacenter) }
 }
 

@@ -138,6 +138,10 @@ fn config(old: &Merged, running: &Running, servers: u8) -> (Value, Vec<String>) 
     if running.is_federated {
         set("allow_consul_datacenters", true.into());
     }
+    // Settings of ACLs are refused unless the file says whether those are on.
+    if config["acl"].is_object() && config["acl"]["enabled"].is_null() {
+        config["acl"]["enabled"] = false.into();
+    }
     if config["acl"]["enabled"] == true && !config["acl"]["tokens"]["initial_management"].is_string() {
         remarks
             .push("Set acl.tokens.initial_management to a management token of Consul that does not expire.".to_owned());

@@ -4,6 +4,7 @@ use quorate_api::{AgentCheck, AgentCheckDefinition, AgentService, AgentServiceHe
 use serde_json::Value;
 
 use super::prelude::*;
+use crate::routes::agent_checks::CheckNote;
 
 const INTRODUCTION: &str = "
 Register the instances of a service, and their health checks, with the agent on their host. The agent stores them,
@@ -85,12 +86,13 @@ fn reports() -> Vec<Operation> {
             .fails(404, "The check is unknown. Register it again.")
             .fails(500, "The check has no `TTL`.")
     };
+    let with_note = |operation| report(operation).body(request::<CheckNote>()).or_no_body();
     vec![
         report(put("/v1/agent/check/update/{id}", "update_check", "Report the status of a TTL check"))
             .body(request::<CheckUpdate>()),
-        report(put("/v1/agent/check/pass/{id}", "pass_check", "Report a TTL check as passing")),
-        report(put("/v1/agent/check/warn/{id}", "warn_check", "Report a TTL check as warning")),
-        report(put("/v1/agent/check/fail/{id}", "fail_check", "Report a TTL check as critical")),
+        with_note(put("/v1/agent/check/pass/{id}", "pass_check", "Report a TTL check as passing")),
+        with_note(put("/v1/agent/check/warn/{id}", "warn_check", "Report a TTL check as warning")),
+        with_note(put("/v1/agent/check/fail/{id}", "fail_check", "Report a TTL check as critical")),
     ]
 }
 
