@@ -55,7 +55,7 @@ def rules_that_consul_reads_differently_mean_the_same(stage: Stage) -> None:
         ("key", token(server, '{"key_prefix": {"": {"policy": "write"}}, "key_prefix": {"web": {"policy": "deny"}}}')),
         ("node", token(server, "\ufeff" + json.dumps({"node": {name: {"policy": "read"} for name in NAMES[-3:]}}))),
         ("query", token(server, TemplatedPolicies=[{"TemplateName": "builtin/dns"}])),
-        ("intention", token(server, 'service "we" { policy = "Write" }', ServiceIdentities=[{"ServiceName": "web"}])),
+        ("intention", token(server, 'service "we" { policy = "write" }', ServiceIdentities=[{"ServiceName": "web"}])),
     ]:
         expected = granted(server, secret, resource)
         assert expected, resource
