@@ -69,5 +69,7 @@ def directory(world: World) -> Checks:
         yield f"{name} is not served", b"private" in agent.send("GET", f"/a/b/{name}").body, False
     good = {"service": 'https://dash.example/?s={{Service.Name}}&"><{{ROOT}}'}
     config.write_text(json.dumps({"ui_config": {"dashboard_url_templates": good | {"bad": "javascript://a"}}}))
+    yield "a dashboard that runs a script is refused", agent.send("PUT", "/v1/agent/reload").status, 500
+    config.write_text(json.dumps({"ui_config": {"dashboard_url_templates": good}}))
     agent.put("agent/reload")
     yield "dashboards after a reload", settings(agent.send("GET", "/a/b/").body)["DashboardURLTemplates"], good

@@ -83,8 +83,10 @@ def config_entries(name: str) -> list[dict]:
 def valid_writes(name: str) -> list[tuple[str, Any]]:
     """Routes and bodies. Later ones refer to earlier ones."""
     node = {"Node": name, "Address": "10.0.0.1", "TaggedAddresses": {"lan": "10.0.0.1"}, "Locality": {"Region": "r"}}
-    method = {"HTTP": "http://127.0.0.1:1/", "Interval": "10s", "TTL": "1h", "Header": {"A": ["b"]}, "OutputMaxSize": 9}
-    check = {"CheckID": "c", "Name": "c", "Status": "passing", "Output": "o", "Definition": method}
+    method = {"HTTP": "http://127.0.0.1:1/", "Interval": "10s", "Header": {"A": ["b"]}}
+    # A transaction has no place for these two.
+    definition = method | {"TTL": "1h", "OutputMaxSize": 9}
+    check = {"CheckID": "c", "Name": "c", "Status": "passing", "Output": "o", "Definition": definition}
     sidecar = {"Port": 21000, "Check": {"TTL": "9h"}, "Proxy": proxy()}
     selector = {"Service": name, "Tags": ["t"], "NodeMeta": {"k": "v"}, "Failover": {"NearestN": 1}, "Near": "_agent"}
     identities = {"ServiceIdentities": [{"ServiceName": "web", "Datacenters": ["dc1"]}], "Description": "d"}
@@ -93,7 +95,7 @@ def valid_writes(name: str) -> list[tuple[str, Any]]:
     steps = [
         {"KV": {"Verb": "set", "Key": name, "Value": "AA==", "Flags": 1}},
         {"Node": {"Verb": "set", "Node": node | {"Node": f"txn-{name}", "Meta": {"k": "v"}}}},
-        {"Check": {"Verb": "set", "Check": check | {"Node": name, "CheckID": "txn"}}},
+        {"Check": {"Verb": "set", "Check": check | {"Node": name, "CheckID": "txn", "Definition": method}}},
         {"Service": {"Verb": "set", "Node": name, "Service": instance() | {"ID": "t", "Service": name, "Connect": connect()}}},
     ]
     return [
