@@ -43,13 +43,15 @@ const PROBES: &[Probe] = &[
     probe("PUT kv/", "acquire=nobody"),
     probe("PUT kv/", "release=nobody"),
     probe("DELETE kv/", "recurse").beside("dry-run"),
-    probe("DELETE kv/", "cas=1").beside("dry-run"),
+    probe("DELETE kv/", "cas=x"),
+    // Without `near`, the instances come in a random order.
+    probe("GET query/", "connect").beside("near=far"),
     probe("PUT config", "cas=x"),
     probe("PUT grid/", "dc=nowhere").beside("dry-run"),
     probe("PUT operator/datacenters/accept", "config-entries").beside("acls"),
     probe("PUT agent/check/", "note=seen").then("agent/checks"),
     probe("PUT agent/service/register", "replace-existing-checks").then("agent/checks"),
-    probe("PUT catalog/register", "node-meta=a:b").then("catalog/nodes"),
+    probe("PUT catalog/register", "node-meta=a:b").then("catalog/nodes?node-meta=a:b"),
     probe("PUT event/fire/", "node=("),
     probe("PUT event/fire/", "service=("),
     probe("GET changes", "index=x"),
@@ -154,8 +156,14 @@ impl Request<'_> {
                 self.send(query) + &manage(&self.filled.agent, "GET", &format!("/v1/{read}"), Value::Null).to_string()
             }
         };
-        // The first may change the state.
-        let [_, one, other, last] = [&usual, &usual, &usual, &changed].map(|query| observe(query));
+        // The first may change the state, and so may the agent's synchronisation between any two.
+        let (mut one, mut other) = (observe(&usual), observe(&usual));
+        for _ in 0..5 {
+            if one != other {
+                one = std::mem::replace(&mut other, observe(&usual));
+            }
+        }
+        let last = observe(&changed);
         // Of an answer that is never the same, only the status and the type count.
         let steady = |answer: &str| {
             let is_steady = |line: &&str| one == other || line.starts_with("HTTP/") || line.starts_with("Content-Type");
@@ -225,7 +233,11 @@ fn each_declared_parameter_changes_something() {
     let mut useless = Vec::new();
     for Declaration { method, pattern, takes, .. } in routes {
         let route = format!("{method} {}", pattern.trim_start_matches("/v1/"));
-        let (target, body) = filled.request(method, pattern);
+        let (target, mut body) = filled.request(method, pattern);
+        if pattern == "/v1/catalog/register" {
+            // The agent would undo a change to its own node.
+            body["Node"] = json!("close");
+        }
         // The agent merges the defaults into its own proxies by itself.
         let target = target.replace("node-services/zebra", "node-services/close");
         let (path, query) = target.split_once('?').unwrap_or((&target, ""));
