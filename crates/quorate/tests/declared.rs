@@ -1,10 +1,11 @@
 //! Each parameter that a route declares changes its answer, unless it is marked as harmless.
 
 use std::io::Read as _;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate_http::{Declaration, Parameter};
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use crate::filled::{Filled, MANAGEMENT, NAME, manage};
 use crate::running::wait_until;
