@@ -32,6 +32,14 @@ fn a_named_file_and_one_in_capitals_turn_acls_on() {
 }
 
 #[test]
+fn a_blocked_path_that_no_route_has_is_refused() {
+    let scratch = Scratch::new("blocked-typo");
+    let file = scratch.file("a.hcl", r#"http_config { block_endpoints = ["/v1/acl", "/v1/snapshots"] }"#);
+    let output = run(QUORATE, &["validate", "-dev", &file]);
+    assert!(text(&output.stderr).contains(r#""/v1/snapshots" would block nothing"#), "{output:?}");
+}
+
+#[test]
 fn a_server_on_loopback_serves_https_with_a_certificate_of_its_own() {
     let scratch = Scratch::new("self-signed");
     let port = free_port();

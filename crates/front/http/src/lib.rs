@@ -65,7 +65,7 @@ pub use networks::{InvalidNetwork, Network};
 pub use origins::{InvalidOrigin, Origin};
 pub use query::declared::{Kind as ParameterKind, Parameter, Takes};
 pub use routes::{Declaration, Needs, described as routes};
-pub use rules::is_header;
+pub use rules::{UselessBlock, check_blocked, is_header};
 pub use server::Server;
 pub use settings::{Limits, Settings, Terms, Ui};
 pub use stream::Listener;

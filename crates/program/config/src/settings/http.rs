@@ -104,7 +104,7 @@ impl Resolver<'_> {
             response_headers: self.response_headers(),
             write_networks: self.networks("http_config.allow_write_http_from"),
             allowed_origins: self.allowed_origins(),
-            blocked_paths: self.texts("http_config.block_endpoints"),
+            blocked_paths: self.blocked_paths(),
             head_bytes_max: self.head_bytes_max(),
             timeouts: self.http_timeouts(),
         }
@@ -169,6 +169,17 @@ impl Resolver<'_> {
         // As in Go, there is no such setting below 1.
         let given = usize::try_from(given).ok().filter(|bytes| *bytes > 0);
         given.map_or(Terms::default().head_bytes_max, |bytes| bytes + HEAD_SLACK_BYTES)
+    }
+
+    fn blocked_paths(&self) -> Vec<String> {
+        const PATH: &str = "http_config.block_endpoints";
+        let paths = self.texts(PATH);
+        for path in &paths {
+            if let Err(problem) = quorate_http::check_blocked(path, &self.content_path()) {
+                self.report_in(PATH, path, format_args!("{path:?} would block nothing: {problem}"));
+            }
+        }
+        paths
     }
 
     fn allowed_origins(&self) -> Vec<Origin> {

@@ -26,13 +26,17 @@ impl Resolver<'_> {
         }
         UiSettings {
             is_enabled: directory.is_some() || self.flag("ui_config.enabled").unwrap_or(self.is_dev),
-            content_path: self.content_path().unwrap_or_else(|| "/ui/".to_owned()),
+            content_path: self.content_path(),
             directory,
             dashboard_url_templates: self.dashboard_url_templates(),
         }
     }
 
-    fn content_path(&self) -> Option<String> {
+    pub(super) fn content_path(&self) -> String {
+        self.own_content_path().unwrap_or_else(|| "/ui/".to_owned())
+    }
+
+    fn own_content_path(&self) -> Option<String> {
         const PATH: &str = "ui_config.content_path";
         let text = self.text(PATH).filter(|text| !text.is_empty())?;
         let parts = Vec::from_iter(text.split('/').filter(|part| !part.is_empty()));
