@@ -93,9 +93,12 @@ pub struct Failover {
 }
 
 impl Failover {
-    /// The datacenters that it names, in order.
+    /// The datacenters that it names, in order. A target in a namespace or partition that doesn't exist has no instances.
     pub fn named(&self) -> impl Iterator<Item = &str> {
-        let targets = self.targets.iter().flatten().map(|target| &target.datacenter);
+        let is_default = |name: &str| name.is_empty() || name.eq_ignore_ascii_case("default");
+        let targets =
+            self.targets.iter().flatten().filter(move |it| is_default(&it.partition) && is_default(&it.namespace));
+        let targets = targets.map(|target| &target.datacenter);
         self.datacenters.iter().flatten().chain(targets).map(String::as_str)
     }
 

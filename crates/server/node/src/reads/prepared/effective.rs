@@ -94,6 +94,15 @@ mod tests {
     }
 
     #[test]
+    fn a_target_in_a_different_namespace_is_not_served_from_the_default_one() {
+        for (namespace, named) in [("default", Some("dc2")), ("billing", None)] {
+            let mut query = PreparedQuery::default();
+            only_target(&mut query).namespace = namespace.into();
+            assert_eq!(query.selector.failover.named().next(), named);
+        }
+    }
+
+    #[test]
     fn a_template_may_fill_in_its_datacenters() {
         let template = |query: &mut PreparedQuery| {
             query.template.kind = "name_prefix_match".into();
