@@ -293,7 +293,7 @@ mod tests {
     fn empty_flags_and_white_space_do_not_count() {
         let environment =
             [("CONSUL_HTTP_ADDR", "a:1"), ("CONSUL_HTTP_TOKEN", "\u{feff}t\r"), ("CONSUL_HTTP_SSL", "true ")];
-        let (address, settings, _) = resolved(&["-http-addr=", "-token=", "-datacenter=d\n"], &environment).unwrap();
+        let (address, settings, _) = resolved(&["-token=", "-datacenter=d\n"], &environment).unwrap();
         assert_eq!((address.host_and_port(), address.is_tls()), ("a:1", true));
         assert_eq!((&*settings.token, &*settings.datacenter), ("t", "d"));
     }

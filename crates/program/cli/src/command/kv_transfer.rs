@@ -35,38 +35,22 @@ struct Exported<'a> {
 
 /// A key to import. Like Go, the decoder ignores the case of field names, so answers of the HTTP API can be imported
 /// too.
-#[derive(Default, Deserialize)]
-#[serde(default, rename = "struct { Entry }")]
+#[derive(Deserialize)]
+#[serde(rename = "Entry")]
 struct Imported {
     key: String,
+    #[serde(default)]
     flags: u64,
+    /// It may be `null`, but not missing: that would empty the key.
     value: String,
-    namespace: String,
-    partition: String,
-    #[serde(rename = "CreateIndex")]
-    _create_index: u64,
-    #[serde(rename = "ModifyIndex")]
-    _modify_index: u64,
-    #[serde(rename = "LockIndex")]
+    #[serde(default, rename = "LockIndex")]
     _lock_index: u64,
-    #[serde(rename = "Session")]
+    #[serde(default, rename = "CreateIndex")]
+    _create_index: u64,
+    #[serde(default, rename = "ModifyIndex")]
+    _modify_index: u64,
+    #[serde(default, rename = "Session")]
     _session: String,
-}
-
-impl Imported {
-    /// Refuses a key of a different namespace or partition. Only the default ones exist, where it could overwrite a key
-    /// with the same name.
-    fn check_tenant(&self) -> Result<(), Failure> {
-        for (what, name) in [("namespace", &self.namespace), ("partition", &self.partition)] {
-            if !name.is_empty() && name != "default" {
-                let key = &self.key;
-                return Err(Failure::new(format!(
-                    "Error! Key {key} is in the {what} {name:?}, but only \"default\" exists; nothing was imported"
-                )));
-            }
-        }
-        Ok(())
-    }
 }
 
 /// Prints all keys under a prefix.
@@ -184,16 +168,21 @@ pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
 /// Decodes an export to the operations that write its keys. Errors are found here, before any key is written.
 fn from_json(json: &[u8]) -> Result<Vec<TxnKv>, Failure> {
     let failed = "Cannot unmarshal data";
-    // The decoder below ignores anything after the first value.
+    // This names the line of a syntax error.
     quorate_json::from_slice::<IgnoredAny>(json).map_err(Failure::of(failed))?;
-    let entries: Option<Vec<Imported>> = go_json::from_slice(json).map_err(Failure::of(failed))?;
-    // It also turns half of a surrogate pair into U+FFFD. Python writes bytes that are not UTF-8 that way.
+    let entries: Option<Vec<Imported>> = go_json::from_request(json).map_err(|error| {
+        let is_tenant = |field: &str| ["namespace", "partition"].iter().any(|it| it.eq_ignore_ascii_case(field));
+        match error.unknown_field().filter(|field| is_tenant(field)) {
+            Some(what) => Failure::new(format!("Error! Only the {what} \"default\" exists; nothing was imported")),
+            None => Failure::of(failed)(error),
+        }
+    })?;
+    // The decoder turns half of a surrogate pair into U+FFFD. Python writes bytes that are not UTF-8 that way.
     if entries.iter().flatten().any(|entry| entry.key.contains(char::REPLACEMENT_CHARACTER)) {
         quorate_json::value(json).map_err(Failure::of(failed))?;
     }
     let decode = |entry: Imported| {
         require(&entry.key, "Error! An entry has no key; nothing was imported")?;
-        entry.check_tenant()?;
         let Imported { key, flags, value, .. } = entry;
         let value = quorate_api::kv::decode_base64(value.as_bytes()).map_err(|offset| {
             let problem = format!("illegal base64 data at input byte {offset}");
@@ -253,11 +242,18 @@ mod tests {
         }
         let refused = from_json(br#"[{"key":"a","value":"YQ=="},{"key":"b","valeu":"YQ=="}]"#).unwrap_err();
         assert_eq!(refused.to_string(), r#"Cannot unmarshal data: json: unknown field "valeu"; did you mean "value"?"#);
-        assert!(from_json(br#"[{"key":"a"},{"value":"YQ=="}]"#).unwrap_err().to_string().contains("has no key"));
+        for (json, words) in [
+            (r#"[{"key":"a","flags":1}]"#, "missing field `value`"),
+            (r#"[{"value":"YQ=="}]"#, "missing field `key`"),
+            (r#"[{"key":"","value":"YQ=="}]"#, "has no key"),
+            (r#"[{"key":"a","value":"YQ==","Value":"Yg=="}]"#, "given twice"),
+        ] {
+            assert!(from_json(json.as_bytes()).unwrap_err().to_string().contains(words), "{json}");
+        }
         for tenant in ["namespace", "partition"] {
             let json = format!(r#"[{{"key":"a","value":"YQ=="}},{{"key":"a","value":"Yg==","{tenant}":"x"}}]"#);
             let refused = from_json(json.as_bytes()).unwrap_err().to_string();
-            assert!(refused.contains(&format!("is in the {tenant} \"x\"")), "{refused}");
+            assert!(refused.contains(&format!("Only the {tenant} \"default\" exists")), "{refused}");
         }
     }
 

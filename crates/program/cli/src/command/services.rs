@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use quorate_api::go_json;
 use serde_json::{Map, Value, json};
 
 use super::connect::put;
@@ -21,6 +22,10 @@ pub(super) async fn register(flags: ServicesRegisterFlags) -> Result<(), Failure
         (false, false) => return Err(Failure::new("Service registration requires arguments or -name, not both.")),
         (false, true) => of_files(&flags.arguments, refuse_other)?,
     };
+    // The agent judges a single service by itself.
+    if services.len() > 1 {
+        services.iter().try_for_each(check)?;
+    }
     let client = flags.agent.local_client().await?;
     for mut service in services {
         let own_token = service.remove("Token").and_then(|token| token.as_str().map(str::to_owned));
@@ -34,6 +39,16 @@ pub(super) async fn register(flags: ServicesRegisterFlags) -> Result<(), Failure
         print(format!("Registered service: {name}"))?;
     }
     Ok(())
+}
+
+/// Refuses a definition that the agent would refuse, so that the services before it aren't registered alone.
+fn check(service: &Map<String, Value>) -> Result<(), Failure> {
+    let name = service.get("Name").and_then(Value::as_str).unwrap_or_default();
+    let failed = format!("Error! Nothing was registered, because the service {name:?} is not valid");
+    let body = serde_json::to_vec(service).map_err(Failure::of(&failed))?;
+    let body: quorate_api::ServiceDefinition = go_json::from_request(&body).map_err(Failure::of(&failed))?;
+    quorate_mesh::parts::check_registration(&body).map_err(Failure::of(&failed))?;
+    quorate_agent::ServiceDefinition::try_from(body).map(drop).map_err(Failure::of(&failed))
 }
 
 /// Removes services from the agent.

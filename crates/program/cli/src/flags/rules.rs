@@ -80,6 +80,8 @@ pub(super) fn check(command: &str, typed: &[Typed]) -> Result<(), Violation> {
     // The flags of an agent are settings, which later ones override.
     if command != "agent" {
         line.check_repetitions()?;
+        // With `-datacenter="$UNSET"`, a command would act on a different cluster.
+        line.check(&Rule::Filled(&["datacenter", "http-addr"]))?;
     }
     let rules = RULES.iter().filter(|(commands, _)| commands.contains(&command)).flat_map(|(_, rules)| *rules);
     rules.into_iter().try_for_each(|rule| line.check(rule))
