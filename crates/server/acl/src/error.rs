@@ -3,6 +3,8 @@
 use quorate_base::spelling::did_you_mean;
 use quorate_hcl::syntax::LineColumn;
 
+use crate::mistake::Mistake;
+
 /// The longest text of a policy: some 20,000 rules.
 pub const TEXT_BYTES_MAX: usize = 1 << 20;
 /// How much of a name or a word is repeated in a message.
@@ -51,6 +53,9 @@ pub enum Problem {
     /// A flaw: `operator = "deny" operator = "read"`. As in Consul, the last one counts.
     #[error("{0:?} is set twice, to different levels")]
     Repeated(String),
+    /// A flaw: `key "secret/*" { policy = "deny" }`. As in Consul, that is a rule for exactly this name.
+    #[error("the rule for {0:?} would not match what it seems to: {1}")]
+    Unmatchable(String, Mistake),
 }
 
 pub(crate) fn excerpt(text: &str) -> String {

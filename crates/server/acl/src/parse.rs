@@ -20,6 +20,7 @@ use quorate_hcl::syntax::{Key, LineColumn, Shape};
 use crate::entry::{Entry, KEYWORDS, stem, subject};
 use crate::error::{Error, Problem, TEXT_BYTES_MAX, excerpt};
 use crate::limits;
+use crate::mistake::{self, Mistake};
 use crate::resource::{Access, Level, Resource};
 use crate::rules::Rules;
 use crate::table::{Scope, Table};
@@ -137,6 +138,11 @@ impl Parsed {
             self.read_block(resource, Entry { node, ..rule }, &mut levels)?;
         }
         let name = rule.key.name.as_bytes();
+        let mistake = Mistake::in_name(resource, &rule.key.name);
+        if let Some(mistake) = mistake {
+            self.note(rule.key.place, Problem::Unmatchable(excerpt(&rule.key.name), mistake));
+        }
+        let meant = mistake.and_then(|_| mistake::meant(resource, scope, &rule.key.name));
         for (resource, level, limit) in [
             (resource, levels.policy, levels.policy_limit),
             (Resource::Intention, levels.intentions, levels.intentions_limit),
@@ -146,6 +152,9 @@ impl Parsed {
             }
             if let Some(limit) = limit {
                 self.rules.add_limit(resource, scope, name, limit);
+            }
+            if let (Some((scope, name)), Some(level)) = (meant, level) {
+                self.rules.add_limit(resource, scope, name.as_bytes(), level);
             }
         }
         Ok(())

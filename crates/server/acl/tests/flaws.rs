@@ -39,6 +39,18 @@ fn a_flaw_is_refused_with_its_line_and_the_nearest_name() {
             r#"1:7: this rule has no name; one for all names looks like key_prefix "" { policy = "read" }"#,
         ),
         (
+            r#"key "secret/*" { policy = "deny" }"#,
+            r#"1:5: the rule for "secret/*" would not match what it seems to: * is not a wildcard; use a _prefix rule without it"#,
+        ),
+        (
+            r#"key_prefix "/secret/" { policy = "deny" }"#,
+            r#"1:12: the rule for "/secret/" would not match what it seems to: keys don't begin with a slash"#,
+        ),
+        (
+            r#"node "db " { policy = "deny" }"#,
+            r#"1:6: the rule for "db " would not match what it seems to: the name begins or ends with a space"#,
+        ),
+        (
             r#"namespace "default" { key "a" { policy = "deny" } }"#,
             r#"1:1: only Consul Enterprise has "namespace"; move the rules out of this block"#,
         ),
@@ -91,6 +103,10 @@ fn a_stored_flaw_takes_away_what_it_may_have_meant_and_nothing_else() {
         (r#"service "db" { policy = "read" intention = "deny" }"#, Intention, Read, "db"),
         (r#"servce "db" { policy = "deny" }"#, Service, Read, "db"),
         (r#"node { policy = "deny" }"#, Node, Read, "n"),
+        (r#"node_prefix "*" { policy = "deny" }"#, Node, Read, "n"),
+        (r#"key "secret/*" { policy = "deny" }"#, Key, Read, "secret/a"),
+        (r#"key_prefix "/secret/" { policy = "read" }"#, Key, Write, "secret/a"),
+        (r#"service "db " { policy = "write" intentions = "deny" }"#, Intention, Read, "db"),
         (r#"operater = "deny""#, Operator, Read, ""),
         (r#"operator_prefix "" { policy = "deny" }"#, Operator, Read, ""),
         (r#"mesh = "deny" mesh = "read""#, Mesh, Read, ""),
@@ -103,6 +119,12 @@ fn a_stored_flaw_takes_away_what_it_may_have_meant_and_nothing_else() {
             assert!(token.allows(Key, Write, "public") && token.allows(Service, Write, "web"), "{flawed}");
         }
     }
+}
+
+#[test]
+fn a_stored_wildcard_grants_nothing_and_locks_nobody_out() {
+    assert!(!token(&[r#"key "app/*" { policy = "write" }"#], Deny).allows(Key, Read, "app/a"));
+    assert!(token(&[r#"service "*-db" { policy = "deny" }"#], Allow).allows(Service, Write, "web"));
 }
 
 #[test]
