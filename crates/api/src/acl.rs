@@ -528,9 +528,9 @@ pub struct Authorization {
 
 /// A token for an agent's own use.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "api.AgentToken", rename_all = "PascalCase", default)]
+#[serde(rename = "api.AgentToken", rename_all = "PascalCase")]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "AgentToken"))]
 pub struct AgentToken {
-    /// The secret; empty to remove it.
+    /// The secret; `""` to remove it.
     pub token: String,
 }

@@ -128,7 +128,7 @@ pub struct Deregistration {
     /// Removes only this instance, with its checks.
     #[serde(rename = "ServiceID", skip_serializing_if = "String::is_empty")]
     pub service_id: String,
-    /// Removes only this check. Not together with `ServiceID`.
+    /// Removes only this check, or this check too if there is a `ServiceID`.
     #[serde(rename = "CheckID", skip_serializing_if = "String::is_empty")]
     pub check_id: String,
     /// Must be empty.

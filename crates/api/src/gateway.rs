@@ -58,7 +58,7 @@ pub struct ServiceName {
 
 /// More virtual IPs for a service: the body of `/v1/internal/service-virtual-ip`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
+#[serde(rename_all = "PascalCase")]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ManualIps {
     /// The service.

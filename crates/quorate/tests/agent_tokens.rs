@@ -80,6 +80,17 @@ fn a_token_that_was_set_lasts_until_the_configuration_gets_a_new_one() {
 }
 
 #[test]
+fn only_an_empty_token_removes_one() {
+    let site = Site::new();
+    let agent = site.start("", Some('a'));
+    for (body, status, left) in [("{}", 400, Some('a')), ("null", 400, Some('a')), (r#"{"Token":""}"#, 200, None)] {
+        let answer = agent.ask("PUT", &format!("/v1/agent/token/default?token={MANAGEMENT}"), body);
+        assert!(answer.starts_with(&format!("HTTP/1.1 {status} ")), "{body}: {answer}");
+        assert_eq!(default_token(&agent), left, "{body}");
+    }
+}
+
+#[test]
 fn a_file_of_an_earlier_release_counts_only_where_it_did_then() {
     let site = Site::new();
     site.0.file("data/acl-tokens.json", &format!(r#"{{"default":"{}"}}"#, secret('b')));

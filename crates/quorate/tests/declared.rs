@@ -101,7 +101,10 @@ const PROBES: &[Probe] = &[
 const ELSEWHERE: &[(&str, &[&str], &str)] = &[
     ("GET acl/binding-rules", &["authmethod"], "acceptance/differential: acl_login"),
     ("GET acl/explain", &["name"], "acceptance/explain"),
-    ("GET changes", &["leader"], "none: it takes a server without a leader"),
+    ("GET agent/health/", &["passing"], "registration::"),
+    ("GET health/checks/", &["passing"], "registration::"),
+    ("GET health/node/", &["passing"], "registration::"),
+    ("GET changes", &["leader"], "quorate-http: wire::, without a prefix"),
     ("GET explain/connection", &["path", "method"], "acceptance/envoy"),
     ("GET failover/", &["cluster", "successor"], "acceptance/failover"),
     ("POST failover/takeover", &["successor"], "acceptance/failover"),

@@ -34,7 +34,10 @@ fn a_key_changes_only_as_the_line_says() {
         ("kv delete -recurse ''", "use -all"),
         ("kv delete -recurse /", "use -all"),
         ("kv delete -all a/", "takes no prefix"),
-        (r#"kv import [{"key":"c"},{"key":"a/b","valeu":"YQ=="}]"#, r#"did you mean "value"?"#),
+        ("kv delete -datacenter= a/b", "-datacenter is empty"),
+        ("kv delete -http-addr= a/b", "-http-addr is empty"),
+        (r#"kv import [{"key":"c","value":""},{"key":"a/b","valeu":"YQ=="}]"#, r#"did you mean "value"?"#),
+        (r#"kv import [{"key":"a/b"}]"#, "missing field `value`"),
         ("lock '' true", "the prefix is empty"),
     ] {
         assert_refused(&agent, line, reason);
@@ -44,6 +47,19 @@ fn a_key_changes_only_as_the_line_says() {
     assert_eq!(tell(&agent, "kv get -keys -recurse"), "a/b\na/c\n");
     tell(&agent, "kv delete -recurse -all");
     assert_eq!(tell(&agent, "kv get -keys"), "");
+}
+
+#[test]
+fn a_negative_duration_is_refused() {
+    let agent = Agent::start_in_memory(&[]);
+    for (route, body) in [
+        ("session/create", r#"{"LockDelay":"-1s"}"#),
+        ("operator/autopilot/configuration", r#"{"LastContactThreshold":"-1s"}"#),
+        ("operator/history", r#"{"MaxAge":"-1h"}"#),
+    ] {
+        let answer = agent.ask("PUT", &format!("/v1/{route}"), body);
+        assert!(answer.starts_with("HTTP/1.1 400 ") && answer.ends_with("must not be negative"), "{answer}");
+    }
 }
 
 #[test]
@@ -81,6 +97,15 @@ fn a_service_is_not_registered_without_the_check_beside_it() {
     let text = "service { name = \"web\" }\ncheck { name = \"up\" service_id = \"web\" ttl = \"1m\" }";
     let line = format!("services register {}", scratch.file("web.hcl", text));
     assert_refused(&agent, &line, "web.hcl:2: this check is not part of a service");
+    assert_eq!(tell(&agent, "catalog services"), "consul\n");
+}
+
+#[test]
+fn no_service_of_a_file_is_registered_if_one_is_not_valid() {
+    let agent = Agent::start_in_memory(&[]);
+    let scratch = Scratch::new("second-invalid");
+    let text = r#"services = [{ name = "web" }, { name = "db" check { ttl = "0s" } }]"#;
+    assert_refused(&agent, &format!("services register {}", scratch.file("both.hcl", text)), "TTL must be > 0");
     assert_eq!(tell(&agent, "catalog services"), "consul\n");
 }
 

@@ -106,6 +106,71 @@ fn ports_that_contradict_each_other_are_refused() {
 }
 
 #[test]
+fn a_service_that_cannot_work_is_refused_on_every_way_in() {
+    let agent = Agent::start(&["-dev"]);
+    for (fields, words) in [
+        (r#""Kind":"conect-proxy","Port":1"#, "did you mean"),
+        (r#""Port":70000"#, "between 0 and 65535"),
+        (r#""TaggedAddresses":{"wan":{"Address":"192.0.2.1","Port":-80}}"#, "between 0 and 65535"),
+    ] {
+        let service = format!(r#""Service":{{"ID":"web","Service":"web",{fields}}}"#);
+        for (route, body) in [
+            ("agent/service/register", format!(r#"{{"Name":"web",{fields}}}"#)),
+            ("agent/service/register", format!(r#"{{"Name":"web","Connect":{{"SidecarService":{{{fields}}}}}}}"#)),
+            ("catalog/register", format!(r#"{{"Node":"n","Address":"192.0.2.1",{service}}}"#)),
+            ("txn", format!(r#"[{{"Service":{{"Verb":"set","Node":"n",{service}}}}}]"#)),
+        ] {
+            let answer = agent.ask("PUT", &format!("/v1/{route}"), &body);
+            assert!(answer.starts_with("HTTP/1.1 40") && answer.contains(words), "{route} {body}: {answer}");
+        }
+    }
+    assert_eq!(body(&agent.ask("GET", "/v1/catalog/service/web", "")), json!([]));
+}
+
+#[test]
+fn what_clients_add_to_a_list_or_a_removal_counts() {
+    let agent = Agent::start(&["-dev"]);
+    let put = |route: &str, body: Value| {
+        let answer = agent.ask("PUT", &format!("/v1/{route}"), &body.to_string());
+        assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
+    };
+    let get = |target: &str| body(&agent.ask("GET", &format!("/v1/{target}"), ""));
+    let check_ids =
+        |target: &str| Value::from_iter(get(target).as_array().unwrap().iter().map(|it| it["CheckID"].clone()));
+    put(
+        "catalog/register",
+        json!({
+            "Node": "n", "Address": "192.0.2.1", "Service": {"Service": "web", "Tags": ["a \"b\""]},
+            "Checks": [
+                {"CheckID": "up", "ServiceID": "web", "Status": "passing"},
+                {"CheckID": "down", "ServiceID": "web", "Status": "critical"},
+                {"CheckID": "disk", "Status": "passing"},
+            ],
+        }),
+    );
+    assert_eq!(get("catalog/services?tag=a+%22b%22"), json!({"web": ["a \"b\""]}));
+    assert_eq!(get("catalog/services?tag=c&filter=Node==n+or+Node==m"), json!({}));
+    assert_eq!(check_ids("health/checks/web?passing=true"), json!(["up"]));
+    assert_eq!(check_ids("health/node/n?passing&filter=CheckID!=up"), json!(["disk"]));
+    put("catalog/deregister", json!({"Node": "n", "ServiceID": "web", "CheckID": "disk"}));
+    assert_eq!(check_ids("health/node/n"), json!([]));
+
+    put("agent/service/register", json!({"ID": "up", "Name": "db"}));
+    put("agent/service/register", json!({"ID": "down", "Name": "db", "Check": {"TTL": "1h"}}));
+    let passing = get("agent/health/service/name/db?passing=true");
+    assert_eq!((&passing[0]["Service"]["ID"], &passing[1]), (&json!("up"), &Value::Null));
+}
+
+#[test]
+fn a_new_reason_for_maintenance_replaces_the_old_one() {
+    let agent = Agent::start(&["-dev"]);
+    for (reason, notes) in [("disk", "disk"), ("kernel", "kernel"), ("", "kernel")] {
+        agent.ask("PUT", &format!("/v1/agent/maintenance?enable=true&reason={reason}"), "");
+        assert_eq!(body(&agent.ask("GET", "/v1/agent/checks", ""))["_node_maintenance"]["Notes"], notes);
+    }
+}
+
+#[test]
 fn tags_that_others_may_change_are_adopted_by_the_agent() {
     let agent = Agent::start(&["-dev"]);
     for (name, may) in [("open", true), ("closed", false)] {

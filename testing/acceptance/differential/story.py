@@ -46,9 +46,10 @@ TOO_NEW = re.compile(rb"Consul 1\.8|with PeerName in them|must not be a wildcard
 # How Quorate refuses a request of which Consul would drop a part. None of these texts is Consul's.
 WOULD_BE_DROPPED = re.compile(
     rb"^Unknown query parameter|^The query parameter|^This route |^Invalid value for \?.*: |^Operation \d+ of the transaction"
-    rb"|^The (Token in the )?body is|^Give either|^The ID of a new|^Query ID in URL|^A clone takes only|^node-meta has two"
+    rb"|^The (Token in the )?body is|^The ID of a new|^Query ID in URL|^A clone takes only|^node-meta has two"
     rb'|^Invalid check status "|^Unknown check state|^Unknown setting|json: there is more text|is given twice, with different'
     rb'|json: unknown field "PeerName"|json: unknown field .*; did you mean|of type time\.Duration$'
+    rb"|^Invalid service (port|kind) |^LockDelay must not be negative|missing field `Token`"
 )
 
 

@@ -4,13 +4,11 @@ use std::collections::BTreeMap;
 
 use quorate_api::query::Meta;
 use quorate_api::{HealthCheck, NodeService, ServiceUsage, ui};
+use quorate_protocol::validate::MESH_KINDS;
 use quorate_protocol::{NodeEntries, Overview, ServiceSummary, Tally, Usage};
 
 use crate::views;
 
-/// The kinds that `operator/usage` lists even if there is no such instance.
-const MESH_KINDS: [&str; 6] =
-    ["api-gateway", "connect-proxy", "inference-gateway", "ingress-gateway", "mesh-gateway", "terminating-gateway"];
 /// The name under which it counts instances that need no proxy.
 const NATIVE: &str = "connect-native";
 /// The time of something that never happened, as Go writes it.

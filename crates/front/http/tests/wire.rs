@@ -218,6 +218,8 @@ async fn the_catalog_may_be_configured_to_answer_with_older_states() {
         ("/v1/catalog/nodes", "stale"),
         ("/v1/catalog/nodes?consistent", "consistent"),
         ("/v1/catalog/nodes?leader", "leader"),
+        ("/v1/changes?service=consul&wait=1s", "stale"),
+        ("/v1/changes?service=consul&wait=1s&leader", "leader"),
     ] {
         let answer = client.ask(&format!("GET {path}"), b"").await;
         let given = answer.header("X-Consul-Effective-Consistency");

@@ -25,10 +25,12 @@ impl TryFrom<api::ServiceDefinition> for ServiceDefinition {
     type Error = DefinitionError;
 
     fn try_from(body: api::ServiceDefinition) -> Result<Self, DefinitionError> {
+        check_kind_and_ports(&body)?;
         let own = effective::service(&body);
         let definition = Self::within_limits(body)?;
         own?;
         if let Some(sidecar) = &definition.sidecar {
+            check_kind_and_ports(&sidecar.body)?;
             effective::service(&sidecar.body)
                 .map_err(|problem| wrong(format!("Invalid check in sidecar_service: {problem}")))?;
         }
@@ -76,6 +78,11 @@ impl ServiceDefinition {
         let checks = checks.collect();
         Ok(Self { token: (&*body.token).into(), service: service(id, body)?, checks, sidecar, is_sidecar: false })
     }
+}
+
+fn check_kind_and_ports(body: &api::ServiceDefinition) -> Result<(), DefinitionError> {
+    let ports = body.tagged_addresses.values().map(|tagged| tagged.port).chain([body.port]);
+    validate::kind_and_ports(&body.kind, ports).map_err(|error| wrong(error.to_string()))
 }
 
 fn id_of(body: &api::ServiceDefinition) -> &str {

@@ -1,6 +1,7 @@
 //! Checks of clients' writes that the state leaves to the front ends. The errors are in Consul's words.
 
 use quorate_base::duration::GoDuration;
+use quorate_base::spelling::did_you_mean;
 use quorate_state::{
     CatalogVerb, Index, KeyValue, KeyVerb, Node, Operation, Service, SessionBehavior, SessionReference, TxnOperation,
     quote,
@@ -40,6 +41,29 @@ pub fn headers<'a>(headers: impl Iterator<Item = (&'a str, usize)>) -> Result<()
 /// Refuses the id and the name of a service if one is too long.
 pub fn service_names(id: &str, name: &str) -> Result<(), String> {
     name_length("the id of a service", id).and_then(|()| name_length("the name of a service", name))
+}
+
+/// The kinds of service that take part in the mesh.
+pub const MESH_KINDS: [&str; 6] =
+    ["api-gateway", "connect-proxy", "inference-gateway", "ingress-gateway", "mesh-gateway", "terminating-gateway"];
+
+/// Why a new service can't work. Stored ones, and those that agents synchronise, are not held to this.
+#[derive(Debug, thiserror::Error)]
+pub enum UnusableService {
+    /// It would count as an ordinary service.
+    #[error("Invalid service kind {}{}", quote(.0), did_you_mean(.0, MESH_KINDS))]
+    Kind(String),
+    /// DNS would answer with a different port.
+    #[error("Invalid service port {0}; it must be between 0 and 65535")]
+    Port(i64),
+}
+
+/// Refuses a new service with an unknown kind, or with a port that doesn't exist. Java's servers report -1 for none.
+pub fn kind_and_ports(kind: &str, ports: impl IntoIterator<Item = i64>) -> Result<(), UnusableService> {
+    if !matches!(kind, "" | "typical") && !MESH_KINDS.contains(&kind) {
+        return Err(UnusableService::Kind(kind.to_owned()));
+    }
+    ports.into_iter().find(|port| !(-1..=65_535).contains(port)).map_or(Ok(()), |port| Err(UnusableService::Port(port)))
 }
 
 fn name_length(what: &str, name: &str) -> Result<(), String> {

@@ -90,5 +90,5 @@ def without_servers(both, down_policy: str) -> None:
         for name, secret in (secrets | {"recovery": RECOVERY}).items():
             with client.holding(name, secret):
                 client.get("/v1/agent/self", select=error_only)
-                client.put("/v1/agent/token/replication", {})
+                client.put("/v1/agent/token/replication", {"Token": ""})
     pair.stop()

@@ -182,9 +182,11 @@ def services_of_every_generation(both):
     register(both, Name="six", Address="2001:db8::1", TaggedAddresses={"lan": {"Address": "1.1.1.1", "Port": 5}})
     register(both, Name="host", Address="some.where", EnableTagOverride=True, Weights={"Passing": 5, "Warning": 2})
     register(both, Name="socket", SocketPath="/tmp/s", Port=-5)
+    register(both, Name="socket", SocketPath="/tmp/s", Port=-1)
     register(both, Name="nulls", Tags=None, Meta=None, Check=None, Checks=None, Proxy=None, Weights=None)
     register(both, Name="slash", ID="with/slash", Token="ignored")
     register(both, Name="odd name!", Kind="bogus")
+    register(both, Name="odd name!")
     register(both, Name="px", Kind="connect-proxy", Port=1, Proxy={"DestinationServiceName": "web"})
     register(both, Name="native", Port=5, Connect={"Native": True})
     both.put(REGISTER, '{"name":"snake","id":"sn","enable_tag_override":true,"tagged_addresses":{"x":{"address":"a","port":5}}}')
@@ -219,7 +221,7 @@ def proxies(both):
     register(both, Name="px", Kind="connect-proxy", Port=5, Proxy=proxy)
     for kind in ["mesh-gateway", "terminating-gateway", "ingress-gateway"]:
         register(both, Name=kind, Kind=kind, Port=5)
-    register(both, Name="other", Kind="bogus", Port=5, Proxy=proxy)
+    register(both, Name="other", Kind="typical", Port=5, Proxy=proxy)
     both.get("/v1/agent/services")
     both.get("/v1/agent/service/px")
     both.get("/v1/catalog/services", until=lambda services: "other" in services)
@@ -459,7 +461,7 @@ def maintenance_of_a_service(both):
         both.put(f"{route}/{query}")
     both.put(f"{route}/web?enable=true&reason=why%20not")
     both.get("/v1/agent/checks")
-    both.put(f"{route}/web?enable=true&reason=other")
+    both.put(f"{route}/web?enable=true")
     both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Notes"))
     for what in ["id/web", "name/web", "id/web?format=text"]:
         both.get(f"/v1/agent/health/service/{what}", select=by_name)
@@ -480,13 +482,21 @@ def maintenance_of_the_node(both):
         both.put(f"/v1/agent/maintenance{query}")
     both.put("/v1/agent/maintenance?enable=true")
     both.get("/v1/agent/checks")
-    both.put("/v1/agent/maintenance?enable=true&reason=late")
+    both.put("/v1/agent/maintenance?enable=true")
     both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Notes", "Type", "Status"))
     both.get("/v1/agent/health/service/id/web?format=text")
     both.get("/v1/health/service/web?passing", until=lambda body: body == [])
     both.put("/v1/agent/maintenance?enable=false")
     both.put("/v1/agent/maintenance?enable=true&reason=why")
     both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Notes"))
+
+
+@case
+def a_second_reason_for_maintenance(both):
+    both.put("/v1/agent/maintenance?enable=true&reason=first")
+    both.put("/v1/agent/maintenance?enable=true&reason=second")
+    both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Notes"))
+    both.put("/v1/agent/maintenance?enable=false")
 
 
 @case

@@ -119,9 +119,12 @@ impl Admission<'_> {
     }
 
     fn flag_value(&self, flag: &Parameter, value: &[u8]) -> Result<Box<[u8]>, BadQuery> {
-        // Python's consulate sends `recurse=None`, and others `stale=stale`. A write must say what it means.
-        let is_filler = !self.is_write && (value == b"None" || value == flag.name.as_bytes());
-        let is_on = is_filler || truth(value).ok_or_else(|| BadQuery::NotBoolean(flag.name, shown(value)))?;
+        // Python's consulate sends `recurse=None` and `keys=PREFIX`, and others `stale=stale`. A write must say what it
+        // means.
+        let is_filler =
+            matches!((flag.name, value), ("recurse", b"None") | ("keys", _)) || value == flag.name.as_bytes();
+        let is_on = truth(value).or((is_filler && !self.is_write).then_some(true));
+        let is_on = is_on.ok_or_else(|| BadQuery::NotBoolean(flag.name, shown(value)))?;
         Ok(if is_on { Box::default() } else { OFF.into() })
     }
 
@@ -226,6 +229,7 @@ mod tests {
         flag("recurse", ""),
         flag("passing", ""),
         flag("cached", ""),
+        flag("keys", ""),
         text("tag", "").repeated(),
         words("format", &["json", "text"], ""),
         flag("raw", "").harmless(""),
@@ -250,13 +254,14 @@ mod tests {
             ("datacenter=dc2", r#"Unknown query parameter "datacenter"; did you mean "dc"?"#),
             ("recurse=maybe", r#"Invalid value for ?recurse: "maybe" is neither true nor false"#),
             ("stale=maybe", r#"Invalid value for ?stale: "maybe" is neither true nor false"#),
+            ("stale=None", r#"Invalid value for ?stale: "None" is neither true nor false"#),
             ("format=xml", r#"Invalid value for ?format: "xml" is none of json, text"#),
             ("cas=5&cas=6", r#"The query parameter "cas" is given twice, with different values"#),
             ("recurse=no&recurse", r#"The query parameter "recurse" is given twice, with different values"#),
             ("ns=shop", r#"Invalid query parameter: "ns" - Namespaces are a Consul Enterprise feature"#),
             (
                 "peer=west",
-                r#"This route does not take the query parameter "peer"; it takes cas, recurse, passing, cached, tag, format"#,
+                r#"This route does not take the query parameter "peer"; it takes cas, recurse, passing, cached, keys, tag, format"#,
             ),
             ("recurse=no&passing=False", ""),
             ("recurse=True&recurse=1&cas=5&cas=5&tag=false&tag=b", "cas=5&recurse=&tag=false&tag=b"),
@@ -272,8 +277,8 @@ mod tests {
             assert_eq!(admit(false, query), "", "{query}");
             assert_ne!(admit(true, query), "", "{query}");
         }
-        for query in ["recurse=None", "recurse=recurse"] {
-            assert_eq!(admit(false, query), "recurse=");
+        for (query, seen) in [("recurse=None", "recurse="), ("recurse=recurse", "recurse="), ("keys=app/", "keys=")] {
+            assert_eq!(admit(false, query), seen);
             assert!(admit(true, query).starts_with("Invalid value"), "{query}");
         }
         assert_eq!(admit(true, "cas="), r#"The query parameter "cas" has no value; give it one, or leave it out"#);

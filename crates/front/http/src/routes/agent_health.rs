@@ -158,9 +158,11 @@ pub(super) async fn by_name(call: Call) -> Result<Outcome, Refused> {
         let checks = named(&entries, &name).flat_map(|service| checks_for(&entries, service));
         entries.services.len() > LONG_SERVICES || is_long(checks.map(text_bytes))
     };
+    let only_passing = call.parameters.has("passing");
     let find = move |server: &Shared, pretty| {
+        let all = named(&entries, &name).map(|entry| health_of(server, &entries, entry));
         let (healths, shown): (Vec<_>, Vec<_>) =
-            named(&entries, &name).map(|entry| health_of(server, &entries, entry)).unzip();
+            all.filter(|(health, _)| !only_passing || *health == Health::Passing).unzip();
         let json = server.large.count(encode::json(&shown, pretty).into())?;
         Ok(match healths.into_iter().max() {
             Some(health) => (health.status(), health.word().to_owned(), json),

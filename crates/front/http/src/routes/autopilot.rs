@@ -27,6 +27,9 @@ pub(super) async fn get(call: Call) -> Result<Outcome, Refused> {
 
 pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
     let body: api::AutopilotConfiguration<'static> = call.take_decoded("Error parsing autopilot config").await?;
+    if body.last_contact_threshold.0 < 0 || body.server_stabilization_time.0 < 0 {
+        return Err(Refused::bad_request("LastContactThreshold and ServerStabilizationTime must not be negative"));
+    }
     let at = match call.parameters.has("cas") {
         true => Some(
             go::parse_unsigned(&call.parameters.first("cas"))

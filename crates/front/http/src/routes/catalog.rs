@@ -1,7 +1,7 @@
 //! Nodes and services: `/v1/catalog/`.
 
 use quorate_api as api;
-use quorate_protocol::{FilterText, Query, calls, done};
+use quorate_protocol::{FilterText, Query, Refusal, calls, done};
 use quorate_state::{Operation, Reach};
 
 use super::narrowing::{self, Instances};
@@ -9,7 +9,6 @@ use super::{Action, registration};
 use crate::ask::Ask;
 use crate::call::Call;
 use crate::catalog_log::Line;
-use crate::measure::{Timer, Timers};
 use crate::render::Form;
 use crate::reply::{self, Outcome, Refused};
 
@@ -24,7 +23,7 @@ pub(super) fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
 
 pub(super) fn ask_services(call: &Call) -> Result<Ask, Refused> {
     let options = call.discovery_options()?;
-    let query = Query::Services { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
+    let query = Query::Services { meta: narrowing::node_meta(call)?, filter: narrowing::service_filter(call)? };
     Ok(Ask { query, options, form: Form::Services })
 }
 
@@ -70,35 +69,37 @@ pub(super) async fn register(mut call: Call) -> Result<Outcome, Refused> {
     let datacenter = call.datacenter_with_body(&datacenter, &token)?;
     let line = Line::of(&registration);
     let operation = Operation::Register(Box::new(registration));
-    let outcome = propose(&call, &datacenter, operation, |timers| &timers.catalog_register).await?;
+    let _timer = call.server.timers.catalog_register.start();
+    done(call.ask_in(&datacenter, calls::commit(operation)).await?)?;
     if let Some(line) = line {
         call.server.catalog_log.registered(&line, call.peer);
     }
-    Ok(outcome)
+    Ok(Outcome::Ready(call.json(&true)))
 }
 
 pub(super) async fn deregister(mut call: Call) -> Result<Outcome, Refused> {
     let body: api::Deregistration = registration::decode(&mut call, Ok).await?;
     let api::Deregistration { datacenter, node, service_id, check_id, token, .. } = body;
     let datacenter = call.datacenter_with_body(&datacenter, &token)?;
-    if !service_id.is_empty() && !check_id.is_empty() {
-        return Err(Refused::bad_request("Give either ServiceID or CheckID, not both"));
+    let both = quorate_state::Deregistration { node, service_id, check_id };
+    // The state removes one thing at a time. The service goes first: without its check, it would pass.
+    let removals = match both.service_id.is_empty() || both.check_id.is_empty() {
+        true => vec![both],
+        false => vec![
+            quorate_state::Deregistration { check_id: String::new(), ..both.clone() },
+            quorate_state::Deregistration { service_id: String::new(), ..both },
+        ],
+    };
+    let _timer = call.server.timers.catalog_deregister.start();
+    for (position, what) in removals.into_iter().enumerate() {
+        let request = calls::commit(Operation::Deregister(what.clone()));
+        match call.ask_in(&datacenter, request).await {
+            // It has gone with its service.
+            Err(Refusal::NothingToRemove(_)) if position > 0 => {}
+            response => done(response?)?,
+        }
+        call.server.catalog_log.deregistered(&what, call.peer);
     }
-    let what = quorate_state::Deregistration { node, service_id, check_id };
-    let operation = Operation::Deregister(what.clone());
-    let outcome = propose(&call, &datacenter, operation, |timers| &timers.catalog_deregister).await?;
-    call.server.catalog_log.deregistered(&what, call.peer);
-    Ok(outcome)
-}
-
-async fn propose(
-    call: &Call,
-    datacenter: &str,
-    operation: Operation,
-    timer: fn(&Timers) -> &Timer,
-) -> Result<Outcome, Refused> {
-    let _timer = timer(&call.server.timers).start();
-    done(call.ask_in(datacenter, calls::commit(operation)).await?)?;
     Ok(Outcome::Ready(call.json(&true)))
 }
 

@@ -1,10 +1,11 @@
-//! What narrows a list down: `filter`, `node-meta`, `tag` and `peer`.
+//! What narrows a list down: `filter`, `node-meta`, `tag`, `passing` and `peer`.
 
 use std::collections::BTreeMap;
 
 use quorate_protocol::{FilterText, NODE_META_MAX, NodeMeta, TAGS_MAX, Tags};
 
 use crate::call::Call;
+use crate::go::quote;
 use crate::reply::Refused;
 
 /// Which instances of a service are asked for.
@@ -24,6 +25,33 @@ pub(super) fn instances(call: &Call) -> Instances {
 /// The filter as the client wrote it. It is parsed when the query is answered.
 pub(super) fn filter(call: &Call) -> FilterText {
     FilterText::new(call.parameters.first_bytes("filter"))
+}
+
+/// The filter of a list of checks, with `passing`.
+pub(super) fn check_filter(call: &Call) -> FilterText {
+    filter_and(call, call.parameters.has("passing").then(|| r#"Status == "passing""#.to_owned()))
+}
+
+/// The filter of the list of services, with each `tag`.
+pub(super) fn service_filter(call: &Call) -> Result<FilterText, Refused> {
+    let tags = call.parameters.all("tag").filter(|tag| !tag.is_empty());
+    let conditions = Vec::from_iter(tags.map(|tag| format!("{} in ServiceTags", quote(&*tag))));
+    refuse_many("tag", conditions.len(), TAGS_MAX)?;
+    Ok(filter_and(call, conditions))
+}
+
+fn filter_and(call: &Call, conditions: impl IntoIterator<Item = String>) -> FilterText {
+    let mut text = call.parameters.first_bytes("filter").to_vec();
+    for (position, condition) in conditions.into_iter().enumerate() {
+        if position == 0 && !text.is_empty() {
+            text = [b"(", &*text, b")"].concat();
+        }
+        if !text.is_empty() {
+            text.extend(b" and ");
+        }
+        text.extend(condition.bytes());
+    }
+    FilterText::new(&text)
 }
 
 /// All `node-meta=KEY:VALUE`.

@@ -67,8 +67,11 @@ const PEER: Parameter = text("peer", "Asks for what a peered cluster has. There 
 pub(super) const REGISTER: &[Parameter] =
     &[text("node-meta", "`KEY:VALUE`: adds to `NodeMeta`, which python-consul does this way. Repeat it for several.")
         .repeated()];
-pub(super) const SERVICES: &[Parameter] =
-    &[NODE_META, filter!("an instance, as `/v1/catalog/service/{service}` lists it")];
+pub(super) const SERVICES: &[Parameter] = &[
+    text("tag", "Counts only instances with exactly this tag. Repeat it to require several.").repeated(),
+    NODE_META,
+    filter!("an instance, as `/v1/catalog/service/{service}` lists it"),
+];
 pub(super) const INSTANCES: &[Parameter] = &[TAG, NODE_META, NEAR, filter!("an element of the answer"), DEFAULTS, PEER];
 pub(super) const NODES: &[Parameter] = &[NODE_META, NEAR, filter!("a node")];
 pub(super) const INSTANCE_FILTER: &[Parameter] = &[filter!("an instance")];
@@ -85,6 +88,9 @@ pub(super) const HEALTH: &[Parameter] = &[
 ];
 pub(super) const INGRESS: &[Parameter] = &[PASSING, TAG, NODE_META, NEAR, filter!("an element of the answer"), PEER];
 pub(super) const CHECKS: &[Parameter] = &[NODE_META, NEAR, filter!("a check")];
+const PASSING_CHECKS: Parameter = flag("passing", "Only checks that pass.");
+pub(super) const SERVICE_CHECKS: &[Parameter] = &[PASSING_CHECKS, NODE_META, NEAR, filter!("a check")];
+pub(super) const NODE_CHECKS: &[Parameter] = &[PASSING_CHECKS, filter!("a check")];
 pub(super) const CHECK_FILTER: &[Parameter] = &[filter!("a check")];
 pub(super) const COORDINATES: &[Parameter] =
     &[text("segment", "Only coordinates with this `Segment`. Those of agents have an empty one.")];
@@ -138,8 +144,9 @@ pub(super) const MAINTENANCE: &[Parameter] = &[
     Parameter::new("enable", Kind::Boolean, "Whether maintenance begins or ends.").required(),
     text("reason", "Becomes the `Notes` of the check.").or_empty(),
 ];
-pub(super) const OWN_HEALTH: &[Parameter] =
-    &[words("format", &["json", "text"], "With `text`, answers with the status as a word.")];
+const HEALTH_FORMAT: Parameter = words("format", &["json", "text"], "With `text`, answers with the status as a word.");
+pub(super) const OWN_HEALTH: &[Parameter] = &[HEALTH_FORMAT];
+pub(super) const OWN_HEALTH_BY_NAME: &[Parameter] = &[HEALTH_FORMAT, PASSING];
 pub(super) const METRICS: &[Parameter] =
     &[words("format", &["json", "prometheus"], "With `prometheus`, answers in Prometheus's text format.")];
 pub(super) const MONITOR: &[Parameter] = &[

@@ -38,6 +38,7 @@ pub(super) fn registration(body: api::Registration) -> Result<state::Registratio
     }
     let settings = service.iter().try_for_each(|service| parts::check_settings(&service.proxy));
     settings.map_err(|error| Refused::bad_request(error.to_string()))?;
+    service.iter().try_for_each(check_kind_and_ports).map_err(Refused::bad_request)?;
     service.iter().try_for_each(validate_service).map_err(Refused::internal)?;
     for definition in body.check.iter().chain(&body.checks).filter_map(|check| check.definition.part().ok()) {
         quorate_agent::validate_for_catalog(definition).map_err(|error| Refused::bad_request(error.0))?;
@@ -49,6 +50,11 @@ pub(super) fn registration(body: api::Registration) -> Result<state::Registratio
         checks: checks.map(|body| check(body).map(state::Check::with_kind)).collect::<Result<_, _>>()?,
         node,
     })
+}
+
+pub(super) fn check_kind_and_ports(service: &state::Service) -> Result<(), String> {
+    let ports = service.tagged_addresses.values().map(|tagged| tagged.port).chain([service.port]);
+    validate::kind_and_ports(&service.kind, ports).map_err(|error| error.to_string())
 }
 
 /// Refuses a service that contradicts itself.

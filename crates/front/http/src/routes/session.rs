@@ -78,6 +78,9 @@ fn session_of(
         validate::session_behavior(wanted.behavior.as_deref().unwrap_or_default()).map_err(Refused::internal)?;
     let ttl = validate::session_ttl(&wanted.ttl, ttl_bounds).map_err(Refused::internal)?;
     let LockDelay(lock_delay) = wanted.lock_delay.unwrap_or(LockDelay(DEFAULT_LOCK_DELAY));
+    if lock_delay.0 < 0 {
+        return Err(Refused::bad_request("LockDelay must not be negative"));
+    }
     let reference = |check: ServiceCheck| ServiceCheckReference { id: check.id, namespace: check.namespace };
     let (node_checks, checks) = node_checks(wanted.node_checks, wanted.checks);
     Ok(Session {
@@ -193,15 +196,15 @@ mod tests {
     }
 
     #[test]
-    fn lock_delays_may_be_zero_or_negative() {
+    fn lock_delays_may_be_zero_but_not_negative() {
         for (body, ns) in [
             ("{}", 15_000_000_000),
             (r#"{"LockDelay":0}"#, 0),
             (r#"{"LockDelay":"0.001s"}"#, 1_000_000),
             (r#"{"LockDelay":5}"#, 5_000_000_000),
-            (r#"{"LockDelay":-1}"#, -1_000_000_000),
         ] {
             assert_eq!(session(body).unwrap().lock_delay_ns, ns, "{body}");
         }
+        assert_eq!(session(r#"{"LockDelay":"-1s"}"#).unwrap_err(), "LockDelay must not be negative");
     }
 }

@@ -65,8 +65,8 @@ const SERVED: &[Entry] = &[
     ("/v1/coordinate/update", &[put(To(Node, Write), run!(coordinate::update)).in_datacenter().body()]),
     ("/v1/event/fire/", &[put(To(Event, Write), run!(event::fire)).in_datacenter().with(takes::FIRE_EVENT).body()]),
     ("/v1/event/list", &[get(Sees(Event), run!(event::list)).sharing(&[Blocking]).with(takes::EVENTS)]),
-    ("/v1/health/checks/", &[get(Sees(Service), Ask(health::ask_checks)).discovering().with(takes::CHECKS)]),
-    ("/v1/health/node/", &[get(Sees(Node), Ask(health::ask_node)).discovering().with(takes::CHECK_FILTER)]),
+    ("/v1/health/checks/", &[get(Sees(Service), Ask(health::ask_checks)).discovering().with(takes::SERVICE_CHECKS)]),
+    ("/v1/health/node/", &[get(Sees(Node), Ask(health::ask_node)).discovering().with(takes::NODE_CHECKS)]),
     ("/v1/health/service/", &[get(Sees(Service), health::SERVICE).discovering().with(takes::HEALTH)]),
     ("/v1/health/state/", &[get(Sees(Node), Ask(health::ask_state)).discovering().with(takes::CHECKS)]),
     (
@@ -340,7 +340,10 @@ const AGENT: &[Entry] = &[
     ("/v1/agent/checks", &[get(Sees(Service), run!(agent_checks::list)).with(takes::CHECK_FILTER)]),
     ("/v1/agent/force-leave/", &[put(Own(Operator, Write), run!(pool::force_leave)).with(takes::FORCE_LEAVE)]),
     ("/v1/agent/health/service/id/", &[get(To(Service, Read), run!(agent_health::by_id)).with(takes::OWN_HEALTH)]),
-    ("/v1/agent/health/service/name/", &[get(To(Service, Read), run!(agent_health::by_name)).with(takes::OWN_HEALTH)]),
+    (
+        "/v1/agent/health/service/name/",
+        &[get(To(Service, Read), run!(agent_health::by_name)).with(takes::OWN_HEALTH_BY_NAME)],
+    ),
     ("/v1/agent/host", &[get(Own(Operator, Read), run!(agent_host::host))]),
     ("/v1/agent/join/", &[put(Own(Agent, Write), run!(pool::join)).with(takes::JOIN)]),
     ("/v1/agent/leave", &[put(Own(Agent, Write), run!(agent_control::leave))]),

@@ -189,7 +189,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Turns maintenance mode of a service on (with a reason) or off. If it is on already, the old reason stays.
+    /// Turns maintenance mode of a service on (with a reason) or off. A new reason replaces the old one.
     pub fn service_maintenance(
         &mut self,
         now: u64,
@@ -209,14 +209,14 @@ impl Machine {
 
     fn maintenance(&mut self, now: u64, service_id: &str, reason: Option<Reason<'_>>) -> Changed {
         let id = maintenance_of(service_id);
-        let is_there = self.checks.contains_key(&*id);
+        let notes = self.checks.get(&*id).map(|entry| &*entry.definition.notes);
         match reason {
-            Some(Reason { text, token }) if !is_there => {
+            Some(Reason { text, token }) if notes.is_none_or(|old| !text.is_empty() && text != old) => {
                 let definition = CheckDefinition { token: token.into(), ..maintenance_check(service_id, text) };
                 self.put_check(now, definition.clone(), Source::Api, false, CheckStatus::Critical);
                 Changed::Added(Box::new(definition))
             }
-            None if is_there => {
+            None if notes.is_some() => {
                 self.remove_check(now, &Id::from(id));
                 Changed::Removed
             }

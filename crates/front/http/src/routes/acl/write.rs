@@ -80,7 +80,9 @@ pub(crate) async fn token(mut call: Call) -> Result<Outcome, Refused> {
         if !name.is_empty() {
             return Err(Refused::bad_request("A clone has the Name of its original; update the clone to change it"));
         }
-        if sent != (api::Token { description: sent.description.clone(), ..api::Token::default() }) {
+        // Ruby's diplomat repeats the id of the path.
+        let accessor_id = if sent.accessor_id == original { original.to_owned() } else { String::new() };
+        if sent != (api::Token { accessor_id, description: sent.description.clone(), ..api::Token::default() }) {
             return Err(Refused::bad_request("A clone takes only a Description; update the clone to change more"));
         }
         let accessor = id(original, "token").map_err(|refused| refused.text.into_owned());

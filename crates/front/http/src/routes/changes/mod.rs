@@ -21,11 +21,12 @@ use crate::reply::{self, Body, Outcome, Refused, Reply};
 
 pub(super) async fn get(mut call: Call) -> Result<Outcome, Refused> {
     let (subscription, memory_bytes) = request::subscription(&call)?;
-    let consistency = request::consistency(&call)?;
+    let options = request::freshness(&call)?;
+    let consistency = options.consistency_word();
     let cursor = request::cursor(&call)?;
     let wait = Options::wait_of(&call.parameters)?;
     call.charge(memory_bytes).await?;
-    let subscriber = Arc::new(Subscriber::new(&call, subscription, consistency));
+    let subscriber = Arc::new(Subscriber::new(&call, subscription, options.consistency));
     let at_most = cursor.and(wait).map(|wait| call.server.longest_wait(Some(wait)));
     let served = call.serve(subscriber.query(cursor, at_most)).await;
     let is_parked = matches!(served, Served::Later(_));
@@ -37,19 +38,22 @@ pub(super) async fn get(mut call: Call) -> Result<Outcome, Refused> {
     if wait.is_none() {
         let first = first.await?;
         let pieces = push::start(subscriber, first.clone(), held);
-        return Ok(Outcome::Ready(with_headers(&first, Body::Endless(pieces))));
+        return Ok(Outcome::Ready(with_headers(&first, consistency, Body::Endless(pieces))));
     }
     let answer = async move {
         let _held = held;
-        first.await.map_or_else(Refused::into_reply, |first| with_headers(&first, Body::Whole(first.events.clone())))
+        first.await.map_or_else(Refused::into_reply, |first| {
+            with_headers(&first, consistency, Body::Whole(first.events.clone()))
+        })
     };
     Ok(if is_parked { Outcome::Parked(Box::pin(answer)) } else { Outcome::Ready(answer.await) })
 }
 
-fn with_headers(first: &Delivery, body: Body) -> Reply {
+fn with_headers(first: &Delivery, consistency: &'static str, body: Body) -> Reply {
     let mut reply = Reply::new(body);
     reply::show_freshness(&mut reply, first.cursor.index, first.freshness);
     let headers = reply.headers_mut();
+    headers.insert(reply::EFFECTIVE_CONSISTENCY, HeaderValue::from_static(consistency));
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(EVENT_STREAM));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     // Otherwise nginx holds events back until its buffer is full.

@@ -1,7 +1,7 @@
 //! Reads what a request subscribes to, and where it resumes.
 
 use quorate_protocol::feed::{BadSubscription, Cursor, LISTS_MAX, Subscription};
-use quorate_protocol::{Consistency, HealthQuery, Query};
+use quorate_protocol::{HealthQuery, Query};
 use quorate_state::Key;
 
 use crate::call::Call;
@@ -68,10 +68,9 @@ fn lists(call: &Call) -> Result<Vec<Query>, Refused> {
 }
 
 /// How fresh each batch must be. `discovery_max_stale` never applies to keys.
-pub(super) fn consistency(call: &Call) -> Result<Consistency, Refused> {
+pub(super) fn freshness(call: &Call) -> Result<Options, Refused> {
     let options = Options::of_freshness(&call.parameters, &call.head.headers)?;
-    let options = if call.parameters.has("prefix") { options } else { call.for_discovery(options) };
-    Ok(options.consistency)
+    Ok(if call.parameters.has("prefix") { options } else { call.for_discovery(options) })
 }
 
 /// Where to resume. The header comes first, because a browser that reconnects adds it to the URL that it began with.

@@ -121,6 +121,9 @@ pub(super) async fn configure(mut call: Call) -> Result<Outcome, Refused> {
     let body: SettingsBody = call.take_decoded(DECODE_FAILED).await?;
     let age = body.max_age.as_deref().map(GoDuration::parse).transpose();
     let age = age.map_err(|error| Refused::bad_request(format!("Invalid MaxAge: {error}")))?;
+    if age.is_some_and(|age| age.0 < 0) {
+        return Err(Refused::bad_request("MaxAge must not be negative"));
+    }
     let keys = |prefixes: Vec<String>| prefixes.iter().map(|it| it.strip_prefix('/').unwrap_or(it).into()).collect();
     let change = SettingsChange {
         keeps_values: body.keep_values,
