@@ -104,9 +104,9 @@ def no_condition_of_an_intention_is_lost(stage: Stage) -> None:
     }.items():
         server.must("PUT", "config", {"Kind": "service-defaults", "Name": name, "Protocol": "http"})
         entry = {"Kind": "service-intentions", "Name": name} | fields
-        if "JWT" in fields:
+        if name in ("jwt", "peer"):
             restore_entries(HTTP_PORT, [entry], MANAGER, server.address)
-            eventually(lambda: server.get("config/service-intentions/jwt"), "the entry was restored")
+            eventually(lambda name=name: server.get(f"config/service-intentions/{name}"), "the entry was restored")
         else:
             server.must("PUT", "config", entry)
         connection = {"Target": name.lower(), "ClientCertURI": f"spiffe://{domain}/ns/default/dc/dc1/svc/web"}

@@ -59,7 +59,7 @@ VALID = [
         "list",
         {"Name": "*", "Action": "deny"},
         {"Name": "b", "Permissions": READING},
-        {"Name": "b", "Peer": "p", "Action": "allow"},
+        {"Name": "b", "Peer": "p", "Action": "deny"},
     ),
     listener("HTTP", {"Name": "home", "Hosts": ["*.example"]}, {"Name": "*"}),
     entry("terminating-gateway", "exit", Services=[{"name": "far", "ca_file": "/ca", "sni": "far.example"}]),

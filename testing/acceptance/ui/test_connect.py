@@ -69,10 +69,10 @@ def test_http_rules_deny_and_survive_edits(tab, shop):
     """A peer's service is not the local one of the same name: hashicorp/consul #14113."""
     speak_http(shop.agent, "reviews")
     bot = {"Name": "bot", "Action": "allow"}
-    intend(shop.agent, "reviews", {"Name": "app", "Permissions": HTTP_RULES}, bot | {"Peer": "far"}, bot, Meta={"team": "a"})
+    intend(shop.agent, "reviews", {"Name": "app", "Permissions": HTTP_RULES}, bot | {"Peer": "far", "Action": "deny"}, bot, Meta={"team": "a"})
     ruled, peered, local = sources(shop, "reviews")
     tab.open("connect?filter=reviews")
-    tab.sees("bot of peer farreviewsdenied here")
+    tab.sees("bot of peer farreviewsdeny")
     deny(tab, "botreviews")
     tab.open("connect/check?source=app&destination=reviews")
     tab.sees("Denied.")

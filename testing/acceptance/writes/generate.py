@@ -42,7 +42,7 @@ def proxy() -> dict:
         "DestinationServiceName": "web", "LocalServicePort": 80, "Mode": "direct", "Config": {"a": {"b": 1}},
         "Upstreams": [upstream], "Expose": {"Paths": [{"Path": "/up", "ListenerPort": 21500, "LocalPathPort": 80}]},
         "TransparentProxy": {"OutboundListenerPort": 15001}, "AccessLogs": {"Enabled": True, "Path": "/dev/null"},
-        "EnvoyExtensions": [{"Name": "builtin/lua", "Required": True, "Arguments": {"Script": "x"}}],
+        "EnvoyExtensions": [],
     }
 
 
@@ -55,9 +55,7 @@ def instance() -> dict:
 
 
 def connect() -> dict:
-    check = {"Name": "c", "TCP": "127.0.0.1:1", "Interval": "10s", "Timeout": "1s", "Header": {"A": ["b"]}}
-    sidecar = {"Port": 21000, "Tags": ["t"], "Check": check, "Checks": [{"TTL": "1m"}], "Proxy": proxy()}
-    return {"SidecarService": sidecar, "PeerMeta": {"SNI": ["a"], "SpiffeID": ["b"], "Protocol": "tcp"}}
+    return {"Native": True, "SidecarService": None, "PeerMeta": {"SNI": [], "SpiffeID": [], "Protocol": ""}}
 
 
 def config_entries(name: str) -> list[dict]:

@@ -52,11 +52,7 @@ impl Definitions {
         written.retain(|definition| {
             let taken = definition.check().and_then(|()| {
                 match definition.kind {
-                    DefinitionKind::Service => {
-                        let service = definition.service(may_have_mesh)?;
-                        findings.errors.extend(service.unserved_keys().iter().map(|key| definition.unserved(key)));
-                        services.push(service);
-                    }
+                    DefinitionKind::Service => services.push(definition.service(may_have_mesh)?),
                     DefinitionKind::Check => checks.push(definition.check_of_its_own()?),
                     DefinitionKind::Watch => watches.push(watches::of(definition)?),
                 }
@@ -250,15 +246,6 @@ impl Definition {
             return Err(finding);
         }
         service_of(&self.json()).map_err(|problem| self.blame(&problem))
-    }
-
-    fn unserved(&self, key: &str) -> Finding {
-        const UNSERVED: &str = "Quorate does not configure Envoy for that";
-        match key.rsplit_once('.') {
-            // A key in a list of blocks has no single line.
-            Some((list, last)) if !self.has(key) => self.finding(list, format_args!("{last}: {UNSERVED}")),
-            _ => self.finding(key, UNSERVED),
-        }
     }
 
     fn check_of_its_own(&self) -> Result<CheckDefinition, Finding> {

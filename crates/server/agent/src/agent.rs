@@ -23,7 +23,6 @@ use tracing::field::display;
 use crate::catalog::Catalog;
 use crate::convert;
 use crate::definition::{CheckDefinition, ServiceDefinition, Source};
-use crate::envoy::UNSERVED;
 use crate::error::{AgentError, DefinitionError};
 use crate::machine::{Changed, Effect, Entries, Machine, Reason, TtlState};
 use crate::run::{Guard, Runner};
@@ -216,10 +215,9 @@ impl Agent {
         replace_checks: bool,
     ) -> Result<Vec<Receipt>, AgentError> {
         let id = definition.service.id.clone();
-        let unserved = definition.unserved_keys();
         let before = machine.entries();
         machine.register_service(now, definition, Source::Api, replace_checks)?;
-        self.log_service(&id, &before, &machine.entries(), &unserved);
+        self.log_service(&id, &before, &machine.entries());
         Ok(self.keep_service(body))
     }
 
@@ -368,7 +366,7 @@ impl Agent {
     }
 
     /// Logs a registration, unless it changed nothing: some clients register every few seconds.
-    fn log_service(&self, id: &str, before: &Entries, after: &Entries, unserved: &[String]) {
+    fn log_service(&self, id: &str, before: &Entries, after: &Entries) {
         let registered = |entries: &Entries| {
             let service = entries.services.get(id)?.service.clone();
             let checks: Vec<_> = entries.checks_of(id).map(|entry| entry.definition.clone()).collect();
@@ -384,10 +382,6 @@ impl Agent {
             tracing::info!(service = id, checks, client, "Changed service");
         } else {
             tracing::debug!(service = id, client, "Service registered again unchanged");
-            return;
-        }
-        for key in unserved {
-            tracing::warn!(service = id, "{key}: {UNSERVED}");
         }
     }
 

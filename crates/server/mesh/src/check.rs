@@ -106,7 +106,7 @@ impl Checker {
     }
 
     fn note(&mut self, path: &str, flaw: Flaw) {
-        self.found.push(FieldError { path: path.to_owned(), flaw });
+        self.found.push(flaw.at(path));
     }
 }
 

@@ -44,6 +44,12 @@ pub enum Flaw {
     /// It is a text that doesn't fit into a request.
     #[error("it must have at most {0} bytes, and no line break")]
     Text(usize),
+    /// It is a name that no service in the mesh can have, for this reason.
+    #[error("no service in the mesh can be called {name}: {1}", name = quoted(.0))]
+    ServiceName(String, &'static str),
+    /// It is a condition that no request can meet, for this reason.
+    #[error("{text} can never match: {1}", text = quoted(.0))]
+    NeverMatches(String, &'static str),
     /// It has more items than this.
     #[error("it must have at most {0} items")]
     Items(usize),
@@ -63,6 +69,10 @@ pub struct FieldError {
 }
 
 impl Flaw {
+    pub(crate) fn at(self, path: &str) -> FieldError {
+        FieldError { path: path.to_owned(), flaw: self }
+    }
+
     /// Checks that a word is empty or known.
     pub(crate) fn unless_one_of(given: &str, known: &'static [&'static str]) -> Result<(), Self> {
         if given.is_empty() || known.contains(&given) {

@@ -81,12 +81,13 @@ def invalid_entries(both):
 def check_and_set(both):
     one, two = (entry("service-defaults", Meta={"version": number}) for number in "12")
     with meshed(both) as (server, client):
-        for cas, body in [(7, one), (0, one), (0, two), (1, two)]:
+        for cas, body in [(7, one), (0, one), (0, two), (1, two), (999999, one)]:
             client.put(f"/v1/config?cas={cas}", body)
         index = client.get(path_of(one)).take("ModifyIndex")
         client.put(f"/v1/config?cas={index}", two)
         client.delete(f"{path_of(one)}?cas={index}")
         client.delete(f"{path_of(one)}?cas={client.get(path_of(one)).take('ModifyIndex')}")
+        client.delete(f"{path_of(one)}?cas=999999")
         client.delete(path_of(one))
         server.watch([path_of(one), "/v1/config/service-defaults", "/v1/discovery-chain/a"], "PUT", "/v1/config", one)
 

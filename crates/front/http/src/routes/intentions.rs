@@ -51,19 +51,19 @@ pub(super) async fn check(call: Call) -> Result<Outcome, Refused> {
 }
 
 pub(super) async fn create(mut call: Call) -> Result<Outcome, Refused> {
-    let intention = take_intention(&mut call).await?;
+    let intention = take_intention(&mut call, None).await?;
     write(&call, ConfigRequest::CreateIntention(intention.to_json()), id_of).await
 }
 
 pub(super) async fn update(mut call: Call) -> Result<Outcome, Refused> {
-    let intention = take_intention(&mut call).await?.to_json();
+    let intention = take_intention(&mut call, None).await?.to_json();
     write(&call, ConfigRequest::UpdateIntention { id: id(&call)?, intention }, id_of).await
 }
 
 pub(super) async fn upsert(mut call: Call) -> Result<Outcome, Refused> {
     let source = end(&call, "source")?;
     let destination = end(&call, "destination")?;
-    let intention = take_intention(&mut call).await?.between(&source, &destination);
+    let intention = take_intention(&mut call, Some((source, destination))).await?;
     write(&call, ConfigRequest::UpsertIntention(intention.to_json()), is_done).await
 }
 
@@ -75,11 +75,15 @@ fn id_of(done: &Configured) -> Value {
     json!({"ID": done.id})
 }
 
-async fn take_intention(call: &mut Call) -> Result<Intention, Refused> {
+/// `ends` are a source and a destination that replace those in the body.
+async fn take_intention(call: &mut Call, ends: Option<(String, String)>) -> Result<Intention, Refused> {
     let body = call.take_json_body().await?;
-    let decode = |body: &[u8]| {
+    let decode = move |body: &[u8]| {
         let decoded = Intention::from_json(body);
-        let intention = decoded.map_err(|error| Refused::bad_request(format!("{DECODE_FAILED}: {error}")))?;
+        let mut intention = decoded.map_err(|error| Refused::bad_request(format!("{DECODE_FAILED}: {error}")))?;
+        if let Some((source, destination)) = ends {
+            intention = intention.between(&source, &destination);
+        }
         intention.check_values().map_err(|error| Refused::bad_request(error.to_string()))?;
         Ok(intention)
     };

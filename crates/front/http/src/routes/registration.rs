@@ -36,7 +36,7 @@ pub(super) fn registration(body: api::Registration) -> Result<state::Registratio
     if let Some(problem) = service.as_ref().and_then(state::Service::problem) {
         return Err(Refused::bad_request(format!("{DECODE_FAILED}: {problem}")));
     }
-    let settings = service.iter().try_for_each(|service| parts::check_settings(&service.proxy));
+    let settings = service.iter().try_for_each(parts::check_settings);
     settings.map_err(|error| Refused::bad_request(error.to_string()))?;
     service.iter().try_for_each(check_kind_and_ports).map_err(Refused::bad_request)?;
     service.iter().try_for_each(validate_service).map_err(Refused::internal)?;
@@ -61,7 +61,7 @@ pub(super) fn check_kind_and_ports(service: &state::Service) -> Result<(), Strin
 pub(super) fn validate_service(service: &state::Service) -> Result<(), String> {
     let ports = parts::shown(&service.ports).part().map_err(|error| error.to_string())?;
     api::ServicePort::check(&ports).map_err(|error| error.to_string())?;
-    parts::check_settings(&service.proxy).map_err(|error| error.to_string())?;
+    parts::check_settings(service).map_err(|error| error.to_string())?;
     validate::service(service)
 }
 

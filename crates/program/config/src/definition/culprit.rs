@@ -25,6 +25,7 @@ const ABOUT: &[(&str, &str)] = &[
     ("Port or SocketPath", "port"),
     ("Ports.", "ports"),
     ("Proxy.DestinationServiceName", "proxy.destination_service_name"),
+    ("Proxy.Upstreams", "proxy.upstreams"),
     ("Service tagged address", "tagged_addresses"),
     ("Status for checks", "status"),
     ("TTL must", "ttl"),

@@ -4,14 +4,15 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use super::names::{exposed_path, service_or_all};
 use super::record::record;
-use super::routing::{FailoverPolicy, Locality};
+use super::routing::{FailoverPolicy, Locality, NO_PEERS};
 use super::values::Texts;
 use super::words::{Balance, DnsDiscovery, GatewayMode, LogType, MutualTlsMode, PathProtocol, Protocol, ProxyMode};
 use crate::shape::Shape::Int;
 
 const NO_PERMISSIVE_TLS: &str = "callers always need a certificate";
-const NO_EXTENSIONS: &str = "Quorate does not apply Envoy extensions";
+pub(super) const NO_EXTENSIONS: &str = "Quorate does not apply Envoy extensions";
 /// Envoy's limit on the headers of a request.
 const HEADERS_KB_MAX: i64 = 8_192;
 
@@ -19,7 +20,7 @@ record! {
     /// A `service-defaults`. A number that is zero is not set.
     pub struct ServiceDefaults {
         kind: String = always("Kind"),
-        name: String = always("Name"),
+        name: String = always("Name").checked(service_or_all),
         protocol: Option<Protocol> = always("Protocol"),
         mode: Option<ProxyMode> = if_set("Mode"),
         transparent_proxy: TransparentProxy = always("TransparentProxy"),
@@ -97,7 +98,7 @@ record! {
     /// A path of the application on a port of its own.
     pub struct ExposedPath {
         listener_port: u16 = if_set("ListenerPort"),
-        path: String = if_set("Path"),
+        path: String = if_set("Path").checked(exposed_path),
         local_path_port: u16 = if_set("LocalPathPort"),
         protocol: Option<PathProtocol> = if_set("Protocol"),
         parsed_from_check: bool = if_set("ParsedFromCheck"),
@@ -136,8 +137,8 @@ record! {
 
     /// The settings of an upstream, in `service-defaults` or in its own free-form `Config`.
     pub struct UpstreamConfig {
-        name: String = if_set("Name"),
-        peer: String = if_set("Peer"),
+        name: String = if_set("Name").checked(service_or_all),
+        peer: String = if_set("Peer").unserved(NO_PEERS),
         envoy_listener_json: String = if_set("EnvoyListenerJSON"),
         envoy_cluster_json: String = if_set("EnvoyClusterJSON"),
         protocol: Option<Protocol> = if_set("Protocol"),

@@ -1,6 +1,7 @@
 //! Ingress and terminating gateways, and the entry `mesh`.
 
 use super::defaults::PassiveHealthCheck;
+use super::names::{host, service, service_or_all};
 use super::record::record;
 use super::routing::HeaderEdits;
 use super::values::Texts;
@@ -10,7 +11,7 @@ record! {
     /// An `ingress-gateway`.
     pub struct IngressGateway {
         kind: String = always("Kind"),
-        name: String = always("Name"),
+        name: String = always("Name").checked(service),
         tls: GatewayTls = always("TLS"),
         listeners: Vec<IngressListener> = always("Listeners"),
         defaults: Option<IngressDefaults> = if_given("Defaults"),
@@ -35,8 +36,8 @@ record! {
 
     /// A service on a listener, or `*` for all. A limit that is zero is not set.
     pub struct IngressService {
-        name: String = always("Name"),
-        hosts: Vec<String> = always("Hosts"),
+        name: String = always("Name").checked(service_or_all),
+        hosts: Vec<String> = always("Hosts").checked(host),
         tls: Option<ServiceTls> = if_given("TLS"),
         request_headers: Option<HeaderEdits> = if_given("RequestHeaders"),
         response_headers: Option<HeaderEdits> = if_given("ResponseHeaders"),
@@ -71,14 +72,14 @@ record! {
     /// A `terminating-gateway`.
     pub struct TerminatingGateway {
         kind: String = always("Kind"),
-        name: String = always("Name"),
+        name: String = always("Name").checked(service),
         services: Vec<LinkedService> = always("Services"),
         meta: Texts = if_set("Meta"),
     }
 
     /// A service behind a terminating gateway, or `*` for all.
     pub struct LinkedService {
-        name: String = if_set("Name"),
+        name: String = if_set("Name").checked(service_or_all),
         ca_file: String = if_set("CAFile"),
         cert_file: String = if_set("CertFile"),
         key_file: String = if_set("KeyFile"),

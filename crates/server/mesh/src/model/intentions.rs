@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use serde_json::Value;
 
 use super::matching::PermissionMatch;
+use super::names::service_or_all;
 use super::record::record;
 use super::routing::NO_PEERS;
 use super::values::Texts;
@@ -23,7 +24,7 @@ record! {
     pub struct ServiceIntentions {
         kind: String = always("Kind"),
         /// The destination.
-        name: String = always("Name"),
+        name: String = always("Name").checked(service_or_all),
         sources: Vec<Source> = always("Sources"),
         jwt: Option<JwtRequirement> = if_given("JWT").unserved(NO_JWTS),
         meta: Texts = if_set("Meta"),
@@ -31,7 +32,7 @@ record! {
 
     /// An intention in the entry of its destination.
     pub struct Source {
-        name: String = always("Name"),
+        name: String = always("Name").checked(service_or_all),
         action: Action = if_set("Action"),
         permissions: Vec<Permission> = if_set("Permissions"),
         precedence: u64 = always("Precedence"),
@@ -52,9 +53,9 @@ record! {
         id: String = if_set("ID"),
         description: String = if_set("Description"),
         source_namespace: String = always("SourceNS"),
-        source_name: String = always("SourceName"),
+        source_name: String = always("SourceName").checked(service_or_all),
         destination_namespace: String = always("DestinationNS"),
-        destination_name: String = always("DestinationName"),
+        destination_name: String = always("DestinationName").checked(service_or_all),
         source_partition: String = if_set("SourcePartition"),
         destination_partition: String = if_set("DestinationPartition"),
         source_peer: String = if_set("SourcePeer"),

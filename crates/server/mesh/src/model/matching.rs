@@ -3,6 +3,7 @@
 use quorate_filter::Pattern;
 use serde_json::Value;
 
+use super::names::{header, header_value, parameter, path_regex, permission_path, route_path};
 use super::record::record;
 use crate::flaw::Flaw;
 use crate::shape::Shape::{List, Upper};
@@ -14,9 +15,9 @@ const TEXT_BYTES_MAX: usize = 16_384;
 record! {
     /// The requests that a route takes. All conditions must hold.
     pub struct HttpMatch {
-        path_exact: String = if_set("PathExact").checked(text),
-        path_prefix: String = if_set("PathPrefix").checked(text),
-        path_regex: String = if_set("PathRegex").checked(regex),
+        path_exact: String = if_set("PathExact").checked(route_path),
+        path_prefix: String = if_set("PathPrefix").checked(route_path),
+        path_regex: String = if_set("PathRegex").checked(path_regex),
         /// Whether the case of the path makes no difference.
         case_insensitive: bool = if_set("CaseInsensitive"),
         headers: Vec<HeaderMatch> = if_set("Header"),
@@ -26,9 +27,9 @@ record! {
 
     /// A route's condition on a header.
     pub struct HeaderMatch {
-        name: String = always("Name").checked(name),
+        name: String = always("Name").checked(header),
         present: bool = if_set("Present"),
-        exact: String = if_set("Exact").checked(text),
+        exact: String = if_set("Exact").checked(header_value),
         prefix: String = if_set("Prefix").checked(text),
         suffix: String = if_set("Suffix").checked(text),
         regex: String = if_set("Regex").checked(regex),
@@ -37,7 +38,7 @@ record! {
 
     /// A route's condition on a query parameter.
     pub struct QueryMatch {
-        name: String = always("Name").checked(name),
+        name: String = always("Name").checked(parameter),
         present: bool = if_set("Present"),
         exact: String = if_set("Exact").checked(text),
         regex: String = if_set("Regex").checked(regex),
@@ -45,18 +46,18 @@ record! {
 
     /// The requests that a permission is about. All conditions must hold.
     pub struct PermissionMatch {
-        path_exact: String = if_set("PathExact").checked(text),
-        path_prefix: String = if_set("PathPrefix").checked(text),
-        path_regex: String = if_set("PathRegex").checked(regex),
+        path_exact: String = if_set("PathExact").checked(permission_path),
+        path_prefix: String = if_set("PathPrefix").checked(permission_path),
+        path_regex: String = if_set("PathRegex").checked(path_regex),
         headers: Vec<PermissionHeader> = if_set("Header"),
         methods: Vec<String> = if_set("Methods").stored_as(List(&Upper)),
     }
 
     /// A permission's condition on a header.
     pub struct PermissionHeader {
-        name: String = always("Name").checked(name),
+        name: String = always("Name").checked(header),
         present: bool = if_set("Present"),
-        exact: String = if_set("Exact").checked(text),
+        exact: String = if_set("Exact").checked(header_value),
         prefix: String = if_set("Prefix").checked(text),
         suffix: String = if_set("Suffix").checked(text),
         contains: String = if_set("Contains").checked(text),
@@ -146,7 +147,7 @@ pub(super) fn text(value: &Value) -> Result<(), Flaw> {
     one_line(value.as_str().unwrap_or_default(), TEXT_BYTES_MAX)
 }
 
-fn regex(value: &Value) -> Result<(), Flaw> {
+pub(super) fn regex(value: &Value) -> Result<(), Flaw> {
     text(value).and_then(|()| check_regex(value.as_str().unwrap_or_default()))
 }
 

@@ -1,4 +1,4 @@
-//! The types of routers, splitters, resolvers, defaults, intentions, gateways and discovery chains.
+//! The types of routers, splitters, resolvers, defaults, intentions, gateways, proxies and discovery chains.
 //!
 //! Each struct is declared once, with `record!`. The declaration also gives the table by which its JSON is decoded,
 //! checked, shown and archived.
@@ -12,6 +12,8 @@ mod defaults;
 mod gateways;
 mod intentions;
 mod matching;
+pub(crate) mod names;
+mod proxy;
 mod record;
 mod routing;
 mod values;
@@ -23,6 +25,7 @@ pub use self::gateways::*;
 pub use self::intentions::*;
 pub(crate) use self::matching::Tested;
 pub use self::matching::{Comparison, HeaderMatch, HttpMatch, PermissionHeader, PermissionMatch, QueryMatch, Test};
+pub use self::proxy::*;
 pub use self::record::View;
 pub(crate) use self::record::{Typed, object, record, show};
 pub use self::routing::*;

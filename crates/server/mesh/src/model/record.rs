@@ -153,6 +153,18 @@ macro_rules! unsigned {
 }
 unsigned!(u16: Int, u32: Count, u64: Int);
 
+impl Typed for i64 {
+    const SHAPE: Shape = Shape::Int;
+
+    fn read(value: &Value) -> Option<Self> {
+        value.as_i64()
+    }
+
+    fn write(&self) -> Value {
+        (*self).into()
+    }
+}
+
 impl Typed for Duration {
     const SHAPE: Shape = Shape::Nanoseconds;
     const CHECK: Check =

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::matching::{HttpMatch, name, text};
+use super::names::service;
 use super::record::record;
 use super::values::{Percent, Texts, Timeout};
 use super::words::{BalancerPolicy, FailoverMode, HashField, LocalityMode, RetryOn};
@@ -24,7 +25,7 @@ record! {
     /// A `service-router`.
     pub struct Router {
         kind: String = always("Kind"),
-        name: String = always("Name"),
+        name: String = always("Name").checked(service),
         routes: Vec<Route> = always("Routes"),
         meta: Texts = if_set("Meta"),
     }
@@ -44,7 +45,7 @@ record! {
     pub struct Destination {
         request_timeout: Timeout = if_set("RequestTimeout"),
         idle_timeout: Timeout = if_set("IdleTimeout"),
-        service: String = if_set("Service"),
+        service: String = if_set("Service").checked(service),
         service_subset: String = if_set("ServiceSubset"),
         namespace: String = if_set("Namespace").checked(only_default),
         partition: String = if_set("Partition").checked(only_default),
@@ -67,7 +68,7 @@ record! {
     /// A `service-splitter`.
     pub struct Splitter {
         kind: String = always("Kind"),
-        name: String = always("Name"),
+        name: String = always("Name").checked(service),
         splits: Vec<Split> = always("Splits"),
         meta: Texts = if_set("Meta"),
     }
@@ -75,7 +76,7 @@ record! {
     /// Where a share of the requests goes.
     pub struct Split {
         weight: Percent = always("Weight"),
-        service: String = if_set("Service"),
+        service: String = if_set("Service").checked(service),
         service_subset: String = if_set("ServiceSubset"),
         namespace: String = if_set("Namespace").checked(only_default),
         partition: String = if_set("Partition").checked(only_default),
@@ -90,7 +91,7 @@ record! {
         /// Zero if it is not set.
         request_timeout: Duration = if_set("RequestTimeout").stored_as(Shape::Duration),
         kind: String = always("Kind"),
-        name: String = always("Name"),
+        name: String = always("Name").checked(service),
         default_subset: String = if_set("DefaultSubset"),
         subsets: BTreeMap<String, Subset> = if_set("Subsets"),
         redirect: Option<Redirect> = if_given("Redirect"),
@@ -109,7 +110,7 @@ record! {
 
     /// Where all traffic of a service goes instead.
     pub struct Redirect {
-        service: String = if_set("Service"),
+        service: String = if_set("Service").checked(service),
         service_subset: String = if_set("ServiceSubset"),
         namespace: String = if_set("Namespace").checked(only_default),
         partition: String = if_set("Partition").checked(only_default),
@@ -120,7 +121,7 @@ record! {
 
     /// Where traffic goes while a subset has no healthy instance.
     pub struct Failover {
-        service: String = if_set("Service"),
+        service: String = if_set("Service").checked(service),
         service_subset: String = if_set("ServiceSubset"),
         namespace: String = if_set("Namespace").checked(only_default),
         datacenters: Vec<String> = if_set("Datacenters"),
@@ -131,7 +132,7 @@ record! {
 
     /// One place to fail over to.
     pub struct FailoverTarget {
-        service: String = if_set("Service"),
+        service: String = if_set("Service").checked(service),
         service_subset: String = if_set("ServiceSubset"),
         partition: String = if_set("Partition").checked(only_default),
         namespace: String = if_set("Namespace").checked(only_default),
@@ -240,7 +241,7 @@ steps! {
     FailoverTarget { service, service_subset, namespace, partition, datacenter, peer }
 }
 
-fn only_default(value: &Value) -> Result<(), Flaw> {
+pub(super) fn only_default(value: &Value) -> Result<(), Flaw> {
     if *value == DEFAULT { Ok(()) } else { Err(Flaw::Unserved("Quorate has no namespaces or partitions")) }
 }
 

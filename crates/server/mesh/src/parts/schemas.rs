@@ -4,11 +4,12 @@ use quorate_api::{self as api, Kept, go_json};
 use quorate_state::{AiRole, CheckMethod, Connect, Locality, NamedPort, Part, Proxy};
 use serde_json::Value;
 
-use super::settings::check_settings;
+use super::settings;
 use super::shapes::{AI_ROLE, PEER_META, check, set_fields};
 use super::{Schema, of};
 use crate::model::{AccessLogs, Extension};
 use crate::shape::Shape::Record;
+use crate::tree::{self, or};
 
 impl Schema for Proxy {
     const FIELD: &'static str = "Proxy";
@@ -105,13 +106,16 @@ fn sidecar(given: &Value) -> Result<api::ServiceDefinition, go_json::Error> {
 /// Refuses a registration with an agent if a part of it, or of its sidecar, has a problem or a setting that can't work.
 /// What else is wrong with a sidecar is for the agent to say.
 pub fn check_registration(service: &api::ServiceDefinition) -> Result<(), String> {
-    let check = |service: &api::ServiceDefinition| {
+    let check = |service: &api::ServiceDefinition, kind: &str| {
         check_own_parts(service)?;
-        check_settings(&of(service.proxy.clone())).map_err(|error| error.to_string())
+        let proxy = tree::stored(of::<Proxy>(service.proxy.clone()).json());
+        let connect = tree::stored(service.connect.text());
+        settings::check(kind, &service.name, &proxy, &connect).map_err(|error| error.to_string())
     };
-    check(service)?;
+    check(service, &service.kind)?;
     match service.connect.part().ok().and_then(|connect| sidecar(&connect.sidecar_service?).ok()) {
-        Some(sidecar) => check(&sidecar).map_err(|problem| format!("Connect.SidecarService.{problem}")),
+        Some(sidecar) => check(&sidecar, or(&sidecar.kind, "connect-proxy"))
+            .map_err(|problem| format!("Connect.SidecarService.{problem}")),
         None => Ok(()),
     }
 }

@@ -1,38 +1,49 @@
-//! Checks the settings that a proxy's registration shares with config entries.
+//! Checks what a registration says about the mesh.
 //!
 //! Unlike a part's problem, this applies only where a user writes. An agent may have stored such a value or inherited
 //! it from a stored entry, and its services must still reach the catalog.
 
-use quorate_state::{Part, Proxy};
+use quorate_json::is_blank;
+use quorate_state::Service;
 use serde_json::Value;
 
-use crate::check::check_values;
-use crate::flaw::FieldError;
-use crate::model::{AccessLogs, MeshGateway, ProxyConfig, ProxyMode, TransparentProxy, UpstreamConfig, record};
+use crate::check::flaws;
+use crate::flaw::{FieldError, Flaw};
+use crate::model::names::{service, service_or_all};
+use crate::model::{NO_PEERS, Proxy};
 use crate::tree::{self, Tree};
 
-record! {
-    struct ProxySettings {
-        mode: Option<ProxyMode> = if_set("Mode"),
-        local_service_port: u16 = if_set("LocalServicePort"),
-        transparent_proxy: TransparentProxy = if_set("TransparentProxy"),
-        mesh_gateway: MeshGateway = if_set("MeshGateway"),
-        access_logs: AccessLogs = if_set("AccessLogs"),
-        config: Value = if_set("Config").settings(ProxyConfig::FIELDS),
-    }
-
-    struct UpstreamSettings {
-        local_bind_port: u16 = if_set("LocalBindPort"),
-        mesh_gateway: MeshGateway = if_set("MeshGateway"),
-        config: Value = if_set("Config").settings(UpstreamConfig::FIELDS),
-    }
+/// Refuses a service for the catalog if one of its settings for the mesh can't work, or would have no effect.
+pub fn check_settings(service: &Service) -> Result<(), FieldError> {
+    let connect = tree::stored(service.connect.json());
+    unserved(connect.has("SidecarService"), "Connect.SidecarService", "only an agent registers sidecars")?;
+    check(&service.kind, &service.name, &tree::stored(service.proxy.json()), &connect)
 }
 
-/// Refuses a `Proxy` with a protocol, mode, port, timeout or limit that can't work.
-pub fn check_settings(proxy: &Part<Proxy>) -> Result<(), FieldError> {
-    let proxy = tree::stored(proxy.json());
-    check_values(&proxy, ProxySettings::FIELDS, "Proxy")?;
-    proxy.items("Upstreams").iter().enumerate().try_for_each(|(at, upstream)| {
-        check_values(upstream, UpstreamSettings::FIELDS, &format!("Proxy.Upstreams[{at}]"))
-    })
+pub(super) fn check(kind: &str, name: &str, proxy: &Value, connect: &Value) -> Result<(), FieldError> {
+    unserved(kind == "api-gateway", "Kind", "Quorate does not serve the API gateway; use an ingress gateway")?;
+    unserved(!is_blank(&connect["PeerMeta"]), "Connect.PeerMeta", NO_PEERS)?;
+    if kind.ends_with("-gateway") || connect.has("Native") || connect.has("SidecarService") {
+        service(&name.into()).map_err(|flaw| flaw.at("Name"))?;
+    }
+    flaws(proxy, Proxy::FIELDS, "Proxy").into_iter().next().map_or(Ok(()), Err)?;
+    let Proxy { destination_service_name, upstreams, .. } = Proxy::from_api(proxy);
+    // A native service may list its upstreams, for the topology.
+    let is_plain = kind.is_empty() && !connect.has("Native");
+    let is_meant_as_proxy = !destination_service_name.is_empty() || !upstreams.is_empty();
+    unserved(is_plain && is_meant_as_proxy, "Proxy", "set Kind to connect-proxy, or move it into a sidecar")?;
+    for (at, upstream) in upstreams.iter().enumerate() {
+        let path = |field: &str| format!("Proxy.Upstreams[{at}].{field}");
+        if upstream.is_service() {
+            service_or_all(&upstream.destination_name.as_str().into()).map_err(|it| it.at(&path("DestinationName")))?;
+        }
+        let is_bound = upstream.local_bind_port != 0 || !upstream.local_bind_socket_path.is_empty();
+        let path = path("CentrallyConfigured");
+        unserved(upstream.centrally_configured && is_bound, &path, "such an upstream gets no listener")?;
+    }
+    Ok(())
+}
+
+fn unserved(is_given: bool, path: &str, reason: &'static str) -> Result<(), FieldError> {
+    if is_given { Err(Flaw::Unserved(reason).at(path)) } else { Ok(()) }
 }

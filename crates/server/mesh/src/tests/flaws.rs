@@ -27,7 +27,17 @@ service-defaults | partition = "other" | invalid config key "partition"
 service-defaults | protocol = "http" protocol = "tcp" | line 3: 'protocol' is set twice
 service-resolver | subsets "a" { only_passing = true } subsets "a" {} | 'Subsets[a]' is set twice
 service-intentions | sources { name = "a" action = "deny" action = "allow" } | 'action' is set twice
-service-intentions | sources { name = "a\nb" action = "deny" } | Sources[0].Name must not contain control characters
+service-intentions | sources { name = "a\nb" action = "deny" } | Sources[0].Name: no service in the mesh can be called
+service-intentions | sources { name = "a" action = "allow" peer = "p" } | Sources[0].Peer: it can't take effect
+service-intentions | sources { name = "a" permissions { action = "deny" http { header { name = "a: b" present = true } } } } | Header[0].Name: "a: b" can never match
+service-intentions | sources { name = "a" permissions { action = "deny" http { path_prefix = "/a?b=1" } } } | PathPrefix: "/a?b=1" can never match
+service-router | routes { match { http { path_exact = "/a b" } } } | PathExact: "/a b" can never match
+service-router | routes { match { http { path_regex = "^admin/.*" } } } | PathRegex: "^admin/.*" can never match
+service-router | routes { match { http { header { name = "a" exact = "b " } } } } | Header[0].Exact: "b " can never match
+service-router | routes { match { http { query_param { name = "a=b" present = true } } } } | QueryParam[0].Name: "a=b" can never match
+service-defaults | expose { paths { path = "health" } } | Expose.Paths[0].Path: "health" can never match
+service-defaults | upstream_config { overrides { name = "a" peer = "p" } } | Overrides[0].Peer: it can't take effect
+ingress-gateway | listeners { port = 1 protocol = "http" services { name = "a" hosts = ["http://a"] } } | Hosts[0]: "http://a" can never match
 mesh | http { incoming { request_normalization { headers_with_underscores_action = "allow" } } } | did you mean "ALLOW"?
 service-default | | did you mean "service-defaults"?
 proxy-defaults | config { protocol = "htp" } | Config.protocol: "htp"
@@ -86,6 +96,45 @@ fn what_cannot_work_is_refused_with_its_path() {
 }
 
 #[test]
+fn names_that_no_service_can_have_are_refused_and_reported() {
+    for (kind, fields) in [
+        ("service-intentions", r#"name = "a" sources { name = @ action = "deny" }"#),
+        ("service-intentions", r#"name = @ sources { name = "a" action = "deny" }"#),
+        ("service-defaults", "name = @"),
+        ("service-defaults", r#"name = "a" upstream_config { overrides { name = @ } }"#),
+        ("service-router", r#"name = "a" routes { destination { service = @ } }"#),
+        ("service-splitter", r#"name = "a" splits { weight = 100 service = @ }"#),
+        ("service-resolver", "name = @"),
+        ("service-resolver", r#"name = "a" redirect { service = @ }"#),
+        ("service-resolver", r#"name = "a" failover "*" { service = @ }"#),
+        ("service-resolver", r#"name = "a" failover "*" { targets { service = @ } }"#),
+        ("ingress-gateway", r#"name = "a" listeners { port = 1 services { name = @ } }"#),
+        ("terminating-gateway", r#"name = "a" services { name = @ }"#),
+    ] {
+        for name in ["web ", "\u{feff}web", "default/web", "web*", "*-api"] {
+            let fields = fields.replace('@', &format!("\"{name}\""));
+            let words = format!("no service in the mesh can be called {name:?}");
+            assert_refused(Cluster::default().put(kind, &fields), &words);
+            assert!(warnings_of(&Cluster::default().store(kind, &fields)).contains(&words), "{fields}");
+        }
+    }
+}
+
+#[test]
+fn a_stored_destination_that_no_service_can_have_can_only_lose_sources() {
+    let mut cluster = Cluster::default();
+    let sources = r#"name = "db " sources = [{ name = "a" action = "deny" }, { name = "b" action = "deny" }]"#;
+    cluster.store("service-intentions", sources);
+    let new = json!({"SourceName": "c", "DestinationName": "db ", "Action": "deny"});
+    assert_refused(cluster.write(ConfigRequest::UpsertIntention(new.to_string())), "Name: no service");
+    for source in ["a", "b"] {
+        let id = IntentionId::Exact { source: source.into(), destination: "db ".into() };
+        cluster.write(ConfigRequest::DeleteIntention(id)).unwrap();
+    }
+    assert!(cluster.0.is_empty());
+}
+
+#[test]
 fn a_repeated_key_in_json_is_refused() {
     let error =
         Intention::from_json(br#"{"Meta": {"a": [1.5, -1, null]}, "Action": "deny", "Action": "allow"}"#).unwrap_err();
@@ -103,6 +152,8 @@ fn what_asks_for_nothing_is_accepted() {
             r#"name = "a" protocol = "http" mutual_tls_mode = "strict" rate_limits { instance_level {} }"#,
         ),
         ("service-router", r#"name = "a" routes { destination { namespace = "default" request_timeout = "-1s" } }"#),
+        ("service-router", r#"name = "a b" routes { match { http { path_regex = "a?/b" methods = ["get"] } } }"#),
+        ("service-intentions", r#"name = "Bücher 2.0" sources { name = "a_b:c@d" action = "deny" }"#),
         ("service-resolver", r#"name = "a" prioritize_by_locality { mode = "none" }"#),
         ("service-intentions", r#"name = "a" jwt {} sources { name = "b" action = "deny" namespace = "" }"#),
     ] {

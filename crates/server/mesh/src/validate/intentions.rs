@@ -7,7 +7,8 @@ use quorate_base::spelling::did_you_mean;
 use super::parts::{TEXT_BYTES_MAX, each, errors_of_meta};
 use super::requests;
 use crate::context::{Checked, ensure};
-use crate::model::{Action, Intention, Permission, PermissionMatch, ServiceIntentions, Source, Typed};
+use crate::flaw::Flaw;
+use crate::model::{Action, Intention, NO_PEERS, Permission, PermissionMatch, ServiceIntentions, Source, Typed};
 use crate::tree::WILDCARD;
 
 /// Lists of intentions show an entry's metadata and JWT requirement once for each source. This bounds the product.
@@ -15,7 +16,6 @@ const REPEATED_BYTES_MAX: usize = 4 << 20;
 
 /// `is_stored` says for each source whether the write leaves it as it is. Such a source is not checked again.
 pub(super) fn entry(entry: &ServiceIntentions, is_stored: &[bool]) -> Checked {
-    whole_wildcard(&entry.name, "Name")?;
     let sources = &entry.sources;
     ensure!(!sources.is_empty(), "At least one source is required");
     let shared_bytes = entry.meta.write().to_string().len() + entry.jwt.write().to_string().len();
@@ -39,7 +39,6 @@ pub(crate) fn errors_of_intention(intention: &Intention) -> Vec<String> {
     let ends = [(&intention.source_name, "SourceName"), (&intention.destination_name, "DestinationName")];
     let missing = ends.iter().filter(|(name, _)| name.is_empty());
     let mut errors: Vec<_> = missing.map(|(_, field)| format!("{field} must be set")).collect();
-    errors.extend(ends.iter().filter_map(|(name, field)| whole_wildcard(name, field).err()));
     errors.extend(description(&intention.description).err());
     errors.extend(errors_of_meta(&intention.meta));
     errors.extend(action(&intention.action).err());
@@ -52,9 +51,9 @@ pub(crate) fn errors_of_intention(intention: &Intention) -> Vec<String> {
 
 fn source(source: &Source, destination: &str) -> Checked {
     ensure!(!source.name.is_empty(), "Name is required");
-    ensure!(!source.name.contains(char::is_control), "Name must not contain control characters");
-    whole_wildcard(&source.name, "Name")?;
     ensure!(!source.peer.contains('*'), "Peer: cannot use wildcard '*' in peer");
+    // A denial works without peering: it applies to callers from a different trust domain.
+    ensure!(source.peer.is_empty() || source.action == Action::Deny, "Peer: {}", Flaw::Unserved(NO_PEERS));
     description(&source.description)?;
     ensure!(!source.legacy_id.is_empty() || source.legacy_meta.is_empty(), "LegacyMeta must be omitted");
     if source.permissions.is_empty() {
@@ -73,14 +72,6 @@ fn permission(permission: &Permission) -> Checked {
     let http = permission.http.as_ref().ok_or("HTTP is required")?;
     ensure!(*http != PermissionMatch::default(), "HTTP should not be empty");
     requests::of_permission(http).map_err(|error| format!("HTTP{error}"))
-}
-
-fn whole_wildcard(name: &str, field: &str) -> Checked {
-    ensure!(
-        name == WILDCARD || !name.contains('*'),
-        "{field}: wildcard character '*' cannot be used with partial values"
-    );
-    Ok(())
 }
 
 fn description(text: &str) -> Checked {

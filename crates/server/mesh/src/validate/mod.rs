@@ -81,6 +81,9 @@ fn changed_intentions(entry: &Entry, stored: &ServiceIntentions) -> Checked {
     if new.jwt == stored.jwt {
         changes.unset("JWT");
     }
+    if new.name == stored.name && !is_stored.contains(&false) {
+        changes.unset("Name");
+    }
     no_flaws(&changes, entry.kind)?;
     intentions::entry(&new, &is_stored)
 }

@@ -1,0 +1,86 @@
+//! Checks the texts that are compared with a service's name, or with a part of a request.
+//!
+//! An empty text passes. Whether it is required depends on the other fields.
+
+use serde_json::Value;
+
+use super::matching::{name, regex, text};
+use crate::flaw::Flaw;
+use crate::tree::WILDCARD;
+
+/// The longest name that a certificate can have.
+const SERVICE_BYTES_MAX: usize = 1_024;
+const PSEUDO_HEADERS: [&str; 5] = [":authority", ":method", ":path", ":protocol", ":scheme"];
+
+/// The catalog takes any name, but a service in the mesh needs one that a certificate and an intention can have.
+pub(crate) fn service(value: &Value) -> Result<(), Flaw> {
+    let name = value.as_str().unwrap_or_default();
+    let is_invisible = |it: char| it.is_whitespace() || matches!(it, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}');
+    let reason = match name {
+        WILDCARD => "the wildcard does not work here",
+        _ if name.contains('/') => "it has a slash; write the name without a namespace",
+        _ if name.contains('*') => "wildcard character '*' cannot be used with partial values",
+        _ if name.contains(char::is_control) => "it has a control character",
+        _ if name.trim_matches(is_invisible) != name => "it starts or ends with a space",
+        _ if name.len() > SERVICE_BYTES_MAX => "it is too long for a certificate",
+        _ => return Ok(()),
+    };
+    Err(Flaw::ServiceName(name.to_owned(), reason))
+}
+
+pub(crate) fn service_or_all(value: &Value) -> Result<(), Flaw> {
+    if *value == WILDCARD { Ok(()) } else { service(value) }
+}
+
+pub(super) fn header(value: &Value) -> Result<(), Flaw> {
+    let is_token = |it: &str| it.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte));
+    name(value)?;
+    can_match(value, "it is not the name of a header", |it| {
+        is_token(it) || PSEUDO_HEADERS.iter().any(|known| known.eq_ignore_ascii_case(it))
+    })
+}
+
+pub(super) fn header_value(value: &Value) -> Result<(), Flaw> {
+    text(value)?;
+    can_match(value, "HTTP removes the spaces around a value", |it| it.trim_ascii() == it)
+}
+
+pub(super) fn parameter(value: &Value) -> Result<(), Flaw> {
+    name(value)?;
+    can_match(value, "it is not the name of a parameter", |it| !it.contains([' ', '#', '&', '=']))
+}
+
+pub(super) fn host(value: &Value) -> Result<(), Flaw> {
+    can_match(value, "a host has no space and no slash", |it| !it.contains([' ', '/']))
+}
+
+/// A denial also matches the percent-encoded spelling, so a space inside a permission's path can work.
+pub(super) fn permission_path(value: &Value) -> Result<(), Flaw> {
+    text(value)?;
+    can_match(value, "a path is compared without its query", |it| !it.contains(['?', '#']))?;
+    can_match(value, "write a space as %20", |it| !it.ends_with(' '))
+}
+
+pub(super) fn route_path(value: &Value) -> Result<(), Flaw> {
+    permission_path(value)?;
+    can_match(value, "write a space as %20", |it| !it.contains(' '))
+}
+
+pub(super) fn exposed_path(value: &Value) -> Result<(), Flaw> {
+    route_path(value)?;
+    can_match(value, "a path starts with a slash", |it| it.is_empty() || it.starts_with('/'))
+}
+
+/// Finds only the plain case: the first character is a letter or a digit, and nothing makes it optional.
+pub(super) fn path_regex(value: &Value) -> Result<(), Flaw> {
+    regex(value)?;
+    can_match(value, "it must match the whole path, which starts with a slash", |it| {
+        let rest = it.trim_start_matches('^').strip_prefix(char::is_alphanumeric);
+        it.contains('|') || rest.is_none_or(|rest| rest.starts_with(['?', '*', '{']))
+    })
+}
+
+fn can_match(value: &Value, reason: &'static str, holds: impl Fn(&str) -> bool) -> Result<(), Flaw> {
+    let given = value.as_str().unwrap_or_default();
+    if holds(given) { Ok(()) } else { Err(Flaw::NeverMatches(given.to_owned(), reason)) }
+}
