@@ -35,7 +35,7 @@ pub enum ConfigRequest {
         kind: String,
         /// Its name.
         name: String,
-        /// Only if it was last changed at this index.
+        /// Only if it was last changed at this index, or with 0, if there is none.
         cas: Option<Index>,
     },
     /// Creates an intention with an id.
@@ -145,6 +145,11 @@ fn replaced<'a>(state: &'a State, context: &Context<'_>, entry: &Entry) -> Resul
     Ok(old)
 }
 
+/// Whether a check-and-set fails. Unlike in Consul, it also fails if the write would change nothing.
+fn is_outdated(cas: Option<Index>, old: Option<&Arc<ConfigEntry>>) -> bool {
+    cas.is_some_and(|cas| cas != old.map_or(0, |old| old.stamp.modified))
+}
+
 fn put(state: &State, context: &Context<'_>, entry: &Entry, cas: Option<Index>) -> Result<Plan, Error> {
     let old = replaced(state, context, entry)?;
     let intentions = old.filter(|_| entry.kind == Kind::Intentions).map(|old| tree::stored(&old.body));
@@ -152,16 +157,15 @@ fn put(state: &State, context: &Context<'_>, entry: &Entry, cas: Option<Index>) 
     for service in entry.related_services() {
         context.require(Need::new(Resource::Service, Access::Read, &service))?;
     }
+    if is_outdated(cas, old) {
+        return Ok(Plan::default());
+    }
     let warnings =
         warnings(entry).into_iter().chain(of_protocol(state, entry)).chain(grpc::warnings(state, entry)).collect();
     let done = Plan { is_done: true, warnings, ..Plan::default() };
     let body = entry.to_json();
-    // As in Consul, this comes before the index is compared. So a check-and-set can be repeated.
     if old.is_some_and(|old| old.body == body) {
         return Ok(done);
-    }
-    if cas.is_some_and(|cas| cas != old.map_or(0, |old| old.stamp.modified)) {
-        return Ok(Plan::default());
     }
     // A larger one can come from a snapshot, and it must be possible to take intentions out of it.
     let bytes_max = old.map_or(0, |old| old.body.len()).max(ENTRY_BYTES_MAX);
@@ -173,10 +177,11 @@ fn put(state: &State, context: &Context<'_>, entry: &Entry, cas: Option<Index>) 
 
 fn delete(state: &State, context: &Context<'_>, entry: &Entry, cas: Option<Index>) -> Result<Plan, Error> {
     let done = Plan { is_done: true, ..Plan::default() };
-    let Some(old) = replaced(state, context, entry)? else { return Ok(done) };
-    if cas.is_some_and(|cas| cas != old.stamp.modified) {
+    let old = replaced(state, context, entry)?;
+    if is_outdated(cas, old) {
         return Ok(Plan::default());
     }
+    let Some(old) = old else { return Ok(done) };
     graph::check(state, entry.kind, &old.name, &Value::Null)?;
     Ok(Plan { edit: Some(ConfigEdit::Delete { kind: old.kind.clone(), name: old.name.clone() }), ..done })
 }
