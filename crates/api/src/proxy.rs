@@ -17,7 +17,7 @@ use crate::wire::{is_false, is_zero};
 #[serde(rename = "struct { *structs.Alias }", rename_all = "PascalCase", default)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "ConnectProxy"))]
 pub struct ConnectProxy {
-    /// How traffic is intercepted. Stored, without effect.
+    /// How traffic is intercepted.
     #[serde(alias = "transparent_proxy", skip_serializing_if = "TransparentProxy::is_default")]
     pub transparent_proxy: TransparentProxy,
     /// The service behind the proxy.
@@ -36,7 +36,7 @@ pub struct ConnectProxy {
     /// The port of the instance behind the proxy.
     #[serde(alias = "local_service_port", skip_serializing_if = "is_zero")]
     pub local_service_port: i64,
-    /// The named ports of the instance behind the proxy.
+    /// The named ports of the instance behind the proxy, for proxies that read the catalog themselves.
     #[serde(alias = "local_service_ports", skip_serializing_if = "Vec::is_empty")]
     pub local_service_ports: Vec<ServicePort>,
     /// The Unix socket of the instance behind the proxy.
@@ -56,7 +56,7 @@ pub struct ConnectProxy {
     pub mesh_gateway: MeshGateway,
     /// The paths that Envoy opens without TLS.
     pub expose: Expose,
-    /// Stored, without effect. If one is required, Envoy denies all callers.
+    /// Refused unless it is empty. If a stored one is required, Envoy denies all callers.
     #[serde(alias = "envoy_extensions", deserialize_with = "free_form::list", skip_serializing_if = "Vec::is_empty")]
     pub envoy_extensions: Vec<Value>,
     /// Where Envoy logs connections and requests.
@@ -199,13 +199,13 @@ pub struct Upstream {
     /// Its partition.
     #[serde(alias = "destination_partition", skip_serializing_if = "String::is_empty")]
     pub destination_partition: String,
-    /// Its peered cluster. Peering is not served.
+    /// Its peered cluster. Refused unless it is empty.
     #[serde(alias = "destination_peer", skip_serializing_if = "String::is_empty")]
     pub destination_peer: String,
     /// Its name.
     #[serde(alias = "destination_name")]
     pub destination_name: String,
-    /// The name of its port.
+    /// The name of its port. Envoy and the built-in proxy open no listener for such an upstream, and report that.
     #[serde(alias = "destination_port", skip_serializing_if = "String::is_empty")]
     pub destination_port: String,
     /// Its datacenter.
@@ -249,7 +249,7 @@ pub struct ServiceConnect {
         skip_serializing_if = "Option::is_none"
     )]
     pub sidecar_service: Option<Value>,
-    /// Stored, without effect.
+    /// Only for peering. Refused unless it is empty.
     #[serde(deserialize_with = "free_form::optional", skip_serializing_if = "Option::is_none")]
     pub peer_meta: Option<Value>,
 }

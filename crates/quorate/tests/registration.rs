@@ -44,8 +44,8 @@ fn ports_locality_and_other_fields_of_newer_clients_are_kept_and_synced() {
         "Locality": {"Region": "eu", "Zone": "a"},
         "AI": {"Role": "mcp-server", "MCPServer": {"Transport": "http", "Path": "/mcp"}},
         "Proxy": {
-            "DestinationServiceName": "site",
-            "Upstreams": [{"DestinationName": "db", "LocalBindPort": 5000}],
+            "DestinationServiceName": "site", "LocalServicePorts": [{"Name": "p", "Port": 1, "Default": true}],
+            "Upstreams": [{"DestinationName": "db", "DestinationPort": "sql", "LocalBindPort": 5000}],
         },
     });
     let has_all = |service: &Value| {
@@ -54,7 +54,8 @@ fn ports_locality_and_other_fields_of_newer_clients_are_kept_and_synced() {
         assert_eq!(service["Ports"], ports, "{service}");
         assert_eq!(service["Locality"], web["Locality"], "{service}");
         assert_eq!(service["AI"], web["AI"], "{service}");
-        assert_eq!(service["Proxy"]["Upstreams"][0]["DestinationName"], "db", "{service}");
+        assert_eq!(service["Proxy"]["LocalServicePorts"], web["Proxy"]["LocalServicePorts"], "{service}");
+        assert_eq!(service["Proxy"]["Upstreams"][0]["DestinationPort"], "sql", "{service}");
     };
     let mut agent = Agent::start(&flags);
     let answer = agent.ask("PUT", "/v1/agent/service/register", &web.to_string());

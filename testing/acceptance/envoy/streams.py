@@ -71,7 +71,7 @@ def a_stream_needs_the_token_of_its_service(stage):
 
 def what_is_too_large_or_not_served_is_refused(stage):
     proxy, token = stage.add("strict").id, stage.token("strict")
-    stage.api("agent/service/register", {"Name": "door", "Port": 1})
+    stage.api("agent/service/register", {"Name": "door", "Kind": "api-gateway", "Port": 1})
     for request, code in [
         (secrets(proxy, "a" * (2 << 20)), StatusCode.RESOURCE_EXHAUSTED),
         (secrets(proxy, *map(str, range(20_000))), StatusCode.RESOURCE_EXHAUSTED),

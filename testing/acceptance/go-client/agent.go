@@ -57,15 +57,15 @@ func agentServiceOfNewerClients(t *tester) {
 	locality := &api.Locality{Region: "eu", Zone: "eu-1"}
 	ai := &api.AgentServiceAI{Role: "mcp-server", MCPServer: &api.AgentAIMCPServer{Transport: "http", Path: "/mcp"}}
 	proxy := &api.AgentServiceConnectProxyConfig{
-		DestinationServiceName: "site",
-		Upstreams:              []api.Upstream{{DestinationName: "db", LocalBindPort: 5000}},
+		DestinationServiceName: "site", LocalServicePorts: ports,
+		Upstreams: []api.Upstream{{DestinationName: "db", DestinationPort: "sql", LocalBindPort: 5000}},
 	}
 	t.keep(&api.AgentServiceRegistration{
 		Kind: api.ServiceKindConnectProxy, Name: t.name, Port: 80, Ports: ports, Locality: locality, AI: ai, Proxy: proxy,
 	})
 	compare := func(service *api.AgentService) {
 		t.equal([]any{service.Ports, service.Locality, service.AI}, []any{ports, locality, ai})
-		t.equal(service.Proxy.Upstreams[0].DestinationName, "db")
+		t.equal([]any{service.Proxy.LocalServicePorts, service.Proxy.Upstreams[0].DestinationPort}, []any{ports, "sql"})
 		t.equal(service.DefaultPort(), 80)
 	}
 	own, _, err := t.client.Agent().Service(t.name, nil)

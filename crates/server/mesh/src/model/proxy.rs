@@ -13,15 +13,13 @@ use crate::flaw::Flaw;
 use crate::shape::Shape::Any;
 use crate::tree::Tree;
 
-const NO_NAMED_PORTS: &str = "Quorate's mesh has no named ports";
-
 record! {
     /// A proxy's registration, with or without the central defaults.
     pub struct Proxy {
         destination_service_name: String = if_set("DestinationServiceName").checked(service_or_all),
         local_service_address: String = if_set("LocalServiceAddress"),
         local_service_port: i64 = if_set("LocalServicePort").between(0, 65_535),
-        local_service_ports: Value = if_set("LocalServicePorts").unserved(NO_NAMED_PORTS),
+        local_service_ports: Value = if_set("LocalServicePorts"),
         local_service_socket_path: String = if_set("LocalServiceSocketPath"),
         mode: Option<ProxyMode> = if_set("Mode"),
         /// It can only be inherited.
@@ -43,7 +41,7 @@ record! {
         destination_namespace: String = if_set("DestinationNamespace").checked(only_default),
         destination_partition: String = if_set("DestinationPartition").checked(only_default),
         destination_peer: String = if_set("DestinationPeer").unserved(NO_PEERS),
-        destination_port: String = if_set("DestinationPort").unserved(NO_NAMED_PORTS),
+        destination_port: String = if_set("DestinationPort"),
         datacenter: String = if_set("Datacenter"),
         local_bind_address: String = if_set("LocalBindAddress"),
         local_bind_port: i64 = if_set("LocalBindPort").between(0, 65_535),

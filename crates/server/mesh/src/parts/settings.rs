@@ -21,7 +21,6 @@ pub fn check_settings(service: &Service) -> Result<(), FieldError> {
 }
 
 pub(super) fn check(kind: &str, name: &str, proxy: &Value, connect: &Value) -> Result<(), FieldError> {
-    unserved(kind == "api-gateway", "Kind", "Quorate does not serve the API gateway; use an ingress gateway")?;
     unserved(!is_blank(&connect["PeerMeta"]), "Connect.PeerMeta", NO_PEERS)?;
     if kind.ends_with("-gateway") || connect.has("Native") || connect.has("SidecarService") {
         service(&name.into()).map_err(|flaw| flaw.at("Name"))?;

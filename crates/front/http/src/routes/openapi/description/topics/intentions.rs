@@ -136,7 +136,10 @@ pub(super) fn entry_fields(entry: &Value) -> Vec<Field> {
         ("Permissions", PERMISSIONS),
         ("Precedence", PRECEDENCE),
         ("Type", "Always `consul`."),
-        ("Peer", "A peered cluster. Only with the action `deny`, which denies a source with that name from a different trust domain."),
+        (
+            "Peer",
+            "A peered cluster. Only with the action `deny`, which denies a source with that name from a different trust domain.",
+        ),
         (
             "SamenessGroup",
             "Refused unless it is empty. A stored one denies the source, unless that has its own intention.",
