@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use quorate_mesh::location;
-use quorate_mesh::model::TransparentProxy;
+use quorate_mesh::model::Proxy;
 use quorate_protocol::{ConfigQuery, Instance};
 use quorate_state::{CheckStatus, Node, Reach, Secret, Service, TERMINATING_GATEWAY, VIRTUAL_IP_TAG};
 use serde_json::Value;
@@ -172,7 +172,7 @@ impl Addresses {
             addresses.assigned.extend(tagged(VIRTUAL_IP_TAG));
             addresses.claimed.extend(tagged("virtual"));
             let proxy = || quorate_json::value(instance.proxy.json()).unwrap_or_default();
-            if is_dialed_directly || TransparentProxy::from_api(&proxy()["TransparentProxy"]).dialed_directly {
+            if is_dialed_directly || Proxy::from_api(&proxy()).transparent_proxy.dialed_directly {
                 addresses
                     .direct
                     .extend(location(node, instance, false).and_then(|(host, _)| host.parse::<IpAddr>().ok()));

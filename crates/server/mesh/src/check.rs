@@ -116,7 +116,7 @@ fn joined(path: &str, key: &str) -> String {
 }
 
 /// How free-form settings spell a name. Not all of their readers take a different spelling.
-fn snake_case(name: &str) -> String {
+pub(crate) fn snake_case(name: &str) -> String {
     let mut key = String::new();
     let mut follows_lower_case = false;
     for letter in name.chars() {

@@ -1,6 +1,7 @@
 //! Merges `proxy-defaults` and `service-defaults` into the registration of a proxy. The more specific setting wins.
 //!
-//! This works on trees: a proxy's settings are free-form, and the result is stored, so values must pass unchanged.
+//! The types say which fields are inherited. The values are copied as trees: the result is stored, so even one that can't
+//! work must pass unchanged.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,31 +9,18 @@ use quorate_acl::{Access, Resource};
 use quorate_state::State;
 use serde_json::{Value, json};
 
+use crate::check::snake_case;
 use crate::context::Context;
 use crate::kinds::{GLOBAL, Kind};
 use crate::lookup::read;
-use crate::model::{ServiceDefaults, UpstreamConfig, Upstreams};
-use crate::tree::{self, DEFAULT, Tree, WILDCARD, is_zero};
+use crate::model::{
+    Proxy, ProxyConfig, ProxyDefaults, ProxyMode, ServiceDefaults, Upstream, UpstreamConfig, Upstreams,
+};
+use crate::shape::Field;
+use crate::tree::{self, DEFAULT, Tree, WILDCARD, is_zero, or};
 
-/// The fields of `service-defaults` that become a proxy's settings.
-const SERVICE_SETTINGS: [(&str, &str); 6] = [
-    ("Protocol", "protocol"),
-    ("BalanceInboundConnections", "balance_inbound_connections"),
-    ("MaxInboundConnections", "max_inbound_connections"),
-    ("LocalConnectTimeoutMs", "local_connect_timeout_ms"),
-    ("LocalRequestTimeoutMs", "local_request_timeout_ms"),
-    ("MaxRequestHeadersKB", "max_request_headers_kb"),
-];
-/// The fields of an upstream's configuration that become a proxy's settings for that upstream.
-const UPSTREAM_SETTINGS: [(&str, &str); 7] = [
-    ("EnvoyListenerJSON", "envoy_listener_json"),
-    ("EnvoyClusterJSON", "envoy_cluster_json"),
-    ("Protocol", "protocol"),
-    ("ConnectTimeoutMs", "connect_timeout_ms"),
-    ("Limits", "limits"),
-    ("PassiveHealthCheck", "passive_health_check"),
-    ("BalanceOutboundConnections", "balance_outbound_connections"),
-];
+/// The fields of an upstream's configuration that don't become keys of its `Config`.
+const NO_SETTINGS: [&str; 3] = ["Name", "Peer", "MeshGateway"];
 /// How much the upstreams of one proxy may inherit together. Beyond that, they inherit only their timeout.
 const INHERITED_BYTES_MAX: usize = 4 << 20;
 
@@ -75,16 +63,14 @@ pub fn merge_defaults(defaults: &str, proxy: &str) -> String {
     let service = &defaults["Service"];
     let global = &defaults["Global"];
     let mut merged = own.clone();
-    inherit_settings(&mut merged, service, &SERVICE_SETTINGS);
-    for entry in [service, global] {
-        for name in ["Config", "Mode", "MutualTLSMode", "TransparentProxy", "MeshGateway", "Expose", "AccessLogs"] {
-            inherit(&mut merged, name, &entry[name]);
+    inherit_settings(&mut merged, service, ProxyConfig::FIELDS);
+    for field in Proxy::FIELDS.iter().filter(|it| ProxyDefaults::FIELDS.iter().any(|default| default.name == it.name)) {
+        match field.name {
+            name @ "EnvoyExtensions" => merged.fill(name, [global.items(name), service.items(name)].concat().into()),
+            name => [service, global].iter().for_each(|entry| inherit(&mut merged, name, &entry[name])),
         }
     }
-    merged.fill("EnvoyExtensions", [global.items("EnvoyExtensions"), service.items("EnvoyExtensions")].concat().into());
-    if merged.text("Mode") == "transparent" {
-        add_central_upstreams(&mut merged, &service["UpstreamConfig"]);
-    }
+    add_central_upstreams(&mut merged, &ServiceDefaults::from_api(service).upstreams.unwrap_or_default());
     merge_upstreams(merged.items_mut("Upstreams"), &own, &defaults);
     if merged == own || !own.is_object() { proxy.to_owned() } else { merged.to_string() }
 }
@@ -94,19 +80,18 @@ pub fn merge_defaults(defaults: &str, proxy: &str) -> String {
 pub fn resolve_defaults(defaults: &str, proxy: &Value) -> Value {
     let merged = tree::stored(&merge_defaults(defaults, &proxy.to_string()));
     let service = &tree::stored(defaults)["Service"];
-    let central = &service["UpstreamConfig"];
-    let has_gateway = |of: &Value| of["MeshGateway"].has("Mode");
-    let overridden = central.items("Overrides").iter().filter(|it| has_gateway(it)).map(|it| it.text("Name"));
-    let overridden: BTreeSet<_> = overridden.collect();
+    let Upstreams { overrides, defaults: general } = ServiceDefaults::from_api(service).upstreams.unwrap_or_default();
+    let has_gateway = |level: &UpstreamConfig| level.mesh_gateway.mode.is_some();
+    let all_have_gateway =
+        Proxy::from_api(proxy).mesh_gateway.mode.is_some() || general.as_ref().is_some_and(has_gateway);
+    let overridden = BTreeSet::from_iter(overrides.iter().filter(|it| has_gateway(it)).map(|it| &it.name));
     let upstream = |it: &Value| {
-        let name = it.text("DestinationName");
-        let mut settings = it["Config"].clone();
+        let Upstream { destination_name: name, destination_peer: peer, mut config, .. } = Upstream::from_api(it);
         // The mode in the entries themselves reaches the agent through the discovery chain.
-        if has_gateway(proxy) || has_gateway(&central["Defaults"]) || overridden.contains(name) {
-            settings.fill("mesh_gateway", it["MeshGateway"].clone());
+        if all_have_gateway || overridden.contains(&name) {
+            config.fill("mesh_gateway", it["MeshGateway"].clone());
         }
-        (!is_zero(&settings) && !it.has("DestinationPeer"))
-            .then(|| json!({"Upstream": {"ID": name}, "Config": settings}))
+        (!is_zero(&config) && peer.is_empty()).then(|| json!({"Upstream": {"ID": name}, "Config": config}))
     };
     let mut resolved = json!({"ProxyConfig": merged["Config"]});
     resolved.fill("UpstreamIDConfigs", merged.items("Upstreams").iter().filter_map(upstream).collect());
@@ -124,21 +109,27 @@ fn merge_upstreams(upstreams: &mut [Value], proxy: &Value, defaults: &Value) {
     let overrides = service["UpstreamConfig"].items("Overrides").iter();
     let overrides: BTreeMap<_, _> = overrides.map(|it| ((it.text("Name"), it.text("Peer")), it)).collect();
     let mut bytes = 0;
-    for upstream in upstreams.iter_mut().filter(|it| it.text_or("DestinationType", "service") == "service") {
-        let name = upstream.text("DestinationName").to_owned();
-        let peer = upstream.text("DestinationPeer").to_owned();
-        let specific = overrides.get(&(&*name, &*peer)).copied().unwrap_or(&Value::Null);
-        if bytes > INHERITED_BYTES_MAX {
-            for from in [specific, general] {
-                inherit_settings(upstream, from, &[("ConnectTimeoutMs", "connect_timeout_ms")]);
-            }
+    for upstream in upstreams {
+        let own = Upstream::from_api(upstream);
+        if !own.is_service() {
             continue;
         }
-        inherit_settings(upstream, specific, &UPSTREAM_SETTINGS);
-        inherit_settings(upstream, general, &UPSTREAM_SETTINGS);
-        if peer.is_empty() {
-            inherit_settings(upstream, &defaults["Protocols"], &[(&name.to_lowercase(), "protocol")]);
-            inherit_settings(upstream, &global["Config"], &[("protocol", "protocol")]);
+        let specific =
+            overrides.get(&(&*own.destination_name, &*own.destination_peer)).copied().unwrap_or(&Value::Null);
+        let is_full = bytes > INHERITED_BYTES_MAX;
+        for from in [specific, general] {
+            let fields = UpstreamConfig::FIELDS.iter().filter(|it| !NO_SETTINGS.contains(&it.name));
+            inherit_settings(upstream, from, fields.filter(|it| !is_full || it.name == "ConnectTimeoutMs"));
+        }
+        if is_full {
+            continue;
+        }
+        if own.destination_peer.is_empty() {
+            let protocols =
+                [&defaults["Protocols"][own.destination_name.to_lowercase()], &global["Config"]["protocol"]];
+            for protocol in protocols.into_iter().filter(|it| !is_zero(it)) {
+                inherit(upstream, "Config", &json!({"protocol": protocol}));
+            }
         }
         for from in [specific, proxy, general, service, global] {
             inherit(upstream, "MeshGateway", &from["MeshGateway"]);
@@ -159,31 +150,29 @@ pub(crate) fn central_upstream(caller: &ServiceDefaults, name: &str) -> Upstream
 }
 
 /// A transparent proxy reaches services that it doesn't list, so it gets an upstream for each central setting.
-fn add_central_upstreams(proxy: &mut Value, central: &Value) {
-    let own = proxy.items("Upstreams");
-    let mut known: BTreeSet<_> =
-        own.iter().map(|it| (it.text("DestinationName"), it.text("DestinationPeer"))).collect();
-    let mut upstreams = own.to_vec();
-    for settings in central.items("Overrides").iter().chain(central.get("Defaults")) {
-        let name = settings.text_or("Name", WILDCARD);
-        if known.insert((name, settings.text("Peer"))) {
-            let mut upstream = json!({
-                "DestinationNamespace": DEFAULT, "DestinationPartition": DEFAULT, "DestinationName": name,
-                "CentrallyConfigured": true,
-            });
-            upstream.fill("DestinationPeer", settings["Peer"].clone());
-            upstreams.push(upstream);
-        }
-    }
-    if !upstreams.is_empty() {
+fn add_central_upstreams(proxy: &mut Value, central: &Upstreams) {
+    let own = Proxy::from_api(proxy);
+    let mut known = BTreeSet::from_iter(own.upstreams.iter().map(|it| (&*it.destination_name, &it.destination_peer)));
+    let all = central.overrides.iter().chain(&central.defaults).map(|it| (or(&it.name, WILDCARD), &it.peer));
+    let added = all.filter(|place| known.insert(*place)).map(|(name, peer)| Upstream {
+        destination_namespace: DEFAULT.into(),
+        destination_partition: DEFAULT.into(),
+        destination_name: name.into(),
+        destination_peer: peer.clone(),
+        centrally_configured: true,
+        ..Upstream::default()
+    });
+    let upstreams = Vec::from_iter(proxy.items("Upstreams").iter().cloned().chain(added.map(|it| it.to_api())));
+    if own.mode == Some(ProxyMode::Transparent) && !upstreams.is_empty() {
         proxy.set("Upstreams", Value::Array(upstreams));
     }
 }
 
-fn inherit_settings(to: &mut Value, from: &Value, names: &[(&str, &str)]) {
+/// Makes keys of a free-form `Config` out of those of these fields that are set.
+fn inherit_settings<'a>(to: &mut Value, from: &Value, fields: impl IntoIterator<Item = &'a Field>) {
     let mut settings = Value::Null;
-    for (field, setting) in names {
-        settings.fill(setting, from[*field].clone());
+    for field in fields {
+        settings.fill(&snake_case(field.name), from[field.name].clone());
     }
     inherit(to, "Config", &settings);
 }

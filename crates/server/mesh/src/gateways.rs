@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_state::{ConfigEntry, Links, Reach, Stamp, State, TERMINATING_GATEWAY, Topic, fold};
-use serde_json::{Value, json};
 
 use crate::chain;
 use crate::context::ensure;
 use crate::kinds::{GLOBAL, Kind};
 use crate::lookup::Lookup;
 use crate::model::{
-    IngressGateway, IngressListener, IngressService, LinkedService, Protocol, ServiceDefaults, TerminatingGateway,
+    GatewayLink, IngressGateway, IngressListener, IngressService, LinkedService, Named, Protocol, ServiceDefaults,
+    TerminatingGateway,
 };
-use crate::tree::{self, Tree, WILDCARD};
+use crate::tree::{self, WILDCARD};
 
 /// How many links one gateway may have. Each listener with a wildcard has one for every service.
 const LINKS_MAX: usize = 50_000;
@@ -35,30 +35,22 @@ pub fn stored_entry(kind: String, name: String, body: String, stamp: Stamp) -> C
     ConfigEntry { kind, name, body, links, stamp }
 }
 
-/// A service or a wildcard in the entry of a gateway.
-#[derive(Default)]
-struct Listed {
-    service: LinkedService,
-    /// These are of an ingress gateway. A terminating gateway has no listeners.
-    port: u16,
-    protocol: Option<Protocol>,
-    hosts: Vec<String>,
-}
-
-fn listed(kind: &str, body: &str) -> Vec<Listed> {
+/// The services and wildcards in the entry of a gateway.
+fn listed(kind: &str, body: &str) -> Vec<GatewayLink> {
     let tree = tree::stored(body);
-    if kind == TERMINATING_GATEWAY {
-        let services = TerminatingGateway::from_api(&tree).services.into_iter();
-        return services.map(|service| Listed { service, ..Listed::default() }).collect();
-    }
     let mut all = Vec::new();
+    if kind == TERMINATING_GATEWAY {
+        for LinkedService { name, ca_file, cert_file, key_file, sni, .. } in
+            TerminatingGateway::from_api(&tree).services
+        {
+            all.push(GatewayLink { service: Named { name }, ca_file, cert_file, key_file, sni, ..Default::default() });
+        }
+    }
     for IngressListener { port, protocol, services, .. } in IngressGateway::from_api(&tree).listeners {
-        all.extend(services.into_iter().map(|IngressService { name, hosts, .. }| Listed {
-            service: LinkedService { name, ..LinkedService::default() },
-            port,
-            protocol: Some(protocol),
-            hosts,
-        }));
+        let protocol = Some(protocol);
+        for IngressService { name, hosts, .. } in services {
+            all.push(GatewayLink { service: Named { name }, port, protocol, hosts, ..Default::default() });
+        }
     }
     all
 }
@@ -82,7 +74,7 @@ pub(crate) fn topics(state: &State, gateway: &str) -> Vec<Topic> {
 }
 
 /// The links of a gateway as the API shows them.
-pub(crate) fn services(state: &State, gateway: &str) -> Result<Vec<Value>, String> {
+pub(crate) fn services(state: &State, gateway: &str) -> Result<Vec<GatewayLink>, String> {
     links(state, gateway, |entry, listed, name| link(state, entry, listed, name))
 }
 
@@ -93,7 +85,11 @@ pub fn linked_services(state: &State, gateway: &str) -> Vec<String> {
 
 /// The links of a gateway, by service and port. A service that is named keeps its own settings, even if a wildcard
 /// includes it too. `link` gets the entry, the part of it that includes the service, and the service's name.
-fn links<T>(state: &State, gateway: &str, link: impl Fn(&ConfigEntry, &Listed, &str) -> T) -> Result<Vec<T>, String> {
+fn links<T>(
+    state: &State,
+    gateway: &str,
+    link: impl Fn(&ConfigEntry, &GatewayLink, &str) -> T,
+) -> Result<Vec<T>, String> {
     let Some((reach, entry)) = entry(state, gateway) else { return Ok(Vec::new()) };
     let mut wildcard = None;
     let mut links = BTreeMap::new();
@@ -130,20 +126,18 @@ fn in_wildcard(state: &State, reach: Reach) -> BTreeMap<Option<Protocol>, Vec<&s
     by_protocol
 }
 
-fn link(state: &State, entry: &ConfigEntry, listed: &Listed, name: &str) -> Value {
-    let Listed { service, port, protocol, hosts } = listed;
-    let mut link = json!({"Gateway": {"Name": entry.name}, "Service": {"Name": name}, "GatewayKind": entry.kind});
-    let optional = json!({
-        "Port": port, "Protocol": protocol.map(Protocol::word), "Hosts": hosts, "FromWildcard": service.name == WILDCARD,
-        "CAFile": service.ca_file, "CertFile": service.cert_file, "KeyFile": service.key_file, "SNI": service.sni,
-    });
-    optional.pairs().for_each(|(field, value)| link.fill(field, value.clone()));
-    if entry.kind == Kind::TerminatingGateway.word() && state.is_destination(name) {
-        link.set("ServiceKind", "destination".into());
+fn link(state: &State, entry: &ConfigEntry, listed: &GatewayLink, name: &str) -> GatewayLink {
+    let is_destination = entry.kind == TERMINATING_GATEWAY && state.is_destination(name);
+    GatewayLink {
+        gateway: Named { name: entry.name.clone() },
+        service: Named { name: name.into() },
+        gateway_kind: entry.kind.clone(),
+        service_kind: if is_destination { "destination" } else { "" }.into(),
+        from_wildcard: listed.service.name == WILDCARD,
+        create_index: entry.stamp.created,
+        modify_index: entry.stamp.modified,
+        ..listed.clone()
     }
-    link.set("CreateIndex", entry.stamp.created.into());
-    link.set("ModifyIndex", entry.stamp.modified.into());
-    link
 }
 
 /// The filter for the mesh instances of a subset. A terminating gateway stands for all subsets, and picks the instances itself.
@@ -152,8 +146,7 @@ pub fn subset_filter(filter: &str) -> String {
 }
 
 /// The hosts that an ingress gateway's entry lists for listeners with the mesh's certificate, without their ports.
-pub fn host_names(tree: &Value) -> BTreeSet<String> {
-    let gateway = IngressGateway::from_api(tree);
+pub fn host_names(gateway: &IngressGateway) -> BTreeSet<String> {
     let secure = gateway.listeners.iter().filter(|listener| gateway.has_mesh_tls(listener));
     let hosts = secure.flat_map(|it| &it.services).flat_map(|it| &it.hosts);
     hosts.filter(|host| *host != WILDCARD).map(|host| without_port(host)).collect()

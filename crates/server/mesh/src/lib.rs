@@ -59,6 +59,6 @@ pub use model::{Comparison, Intention, Test};
 pub use permissions::{old_value_need, read_need};
 pub use plan::{ConfigRequest, Plan, plan, plan_revert};
 pub use query::{ConfigQuery, Evaluated, Outcome};
-pub use tree::{Tree, from_hcl};
+pub use tree::{Tree, from_hcl, or};
 pub use validate::validate;
 pub use warnings::warnings;

@@ -13,7 +13,7 @@ use crate::intentions::{self, IntentionId};
 use crate::kinds::{GLOBAL, Kind};
 use crate::model::{ChainOverrides, Intention, Typed, show};
 use crate::permissions::read_need;
-use crate::tree::{self, Tree, WILDCARD};
+use crate::tree::{self, WILDCARD};
 use crate::{chain, defaults, gateways, transparent};
 
 /// A query about config entries, or about what follows from them.
@@ -74,9 +74,9 @@ pub enum ConfigQuery {
     },
     /// The services behind an ingress or a terminating gateway.
     GatewayServices(String),
-    /// What a service's transparent proxy may call: a list of `Name` with `VirtualIPs`, or with `IsDestination`.
+    /// What a service's transparent proxy may call: a list of [`Reachable`](crate::model::Reachable).
     Upstreams(String),
-    /// The virtual IPs of a service, or with the empty name those of all: a list of `Name` with `VirtualIPs`.
+    /// The virtual IPs of a service, or with the empty name those of all: a list of [`Reachable`](crate::model::Reachable).
     VirtualIps(String),
 }
 
@@ -275,10 +275,10 @@ impl Reader<'_> {
                 defaults::collect(state, context, service, Some(upstreams)).to_string()
             }
             ConfigQuery::GatewayServices(gateway) => {
-                self.of_services(gateways::services(state, gateway)?, |link| link["Service"].text("Name"))
+                self.of_services(gateways::services(state, gateway)?, |link| &link.service.name)
             }
             ConfigQuery::Upstreams(service) => {
-                self.of_services(transparent::upstreams(state, context, service)?, |it| it.text("Name"))
+                self.of_services(transparent::upstreams(state, context, service)?, |it| &it.name)
             }
             ConfigQuery::VirtualIps(service) => {
                 let found = if service.is_empty() {
@@ -287,19 +287,17 @@ impl Reader<'_> {
                 } else {
                     Vec::from_iter(state.virtual_ip(service))
                 };
-                self.of_services(found.into_iter().map(|it| transparent::with_addresses(it)).collect(), |it| {
-                    it.text("Name")
-                })
+                self.of_services(found.into_iter().map(|it| transparent::with_addresses(it)).collect(), |it| &it.name)
             }
         })
     }
 
     /// A list without the items whose service the caller may not read.
-    fn of_services(&mut self, mut items: Vec<Value>, service: fn(&Value) -> &str) -> String {
+    fn of_services<T: Typed>(&mut self, mut items: Vec<T>, service: fn(&T) -> &str) -> String {
         let count = items.len();
         items.retain(|item| (self.context.allows)(Resource::Service, Access::Read, service(item)));
         self.is_filtered |= items.len() < count;
-        Value::Array(items).to_string()
+        items.write().to_string()
     }
 
     /// The permissions were checked for the names as the caller spelled them. Entries may have a different case.

@@ -3,17 +3,16 @@
 use std::collections::BTreeMap;
 
 use quorate_state::{FORMAT_OF_VIRTUAL_IPS, Reach, State, VirtualIp, fold};
-use serde_json::{Value, json};
 
 use crate::context::{Checked, Context, ensure};
 use crate::intentions;
 use crate::kinds::Kind;
-use crate::model::Action;
+use crate::model::{Action, Reachable};
 use crate::tree::WILDCARD;
 
-/// A service with its addresses. The first is the one that the servers have assigned.
-pub(crate) fn with_addresses(entry: &VirtualIp) -> Value {
-    json!({"Name": entry.service, "VirtualIPs": Value::from_iter(entry.addresses().map(|it| it.to_string()))})
+pub(crate) fn with_addresses(entry: &VirtualIp) -> Reachable {
+    let virtual_ips = entry.addresses().map(|it| it.to_string()).collect();
+    Reachable { name: entry.service.to_string(), virtual_ips, is_destination: false }
 }
 
 pub(crate) fn check_format(state: &State) -> Checked {
@@ -26,7 +25,7 @@ pub(crate) fn check_format(state: &State) -> Checked {
 
 /// The services and destinations that a service may call, at least with some requests. This only decides what its proxy
 /// has a route to: the other end enforces the intentions.
-pub(crate) fn upstreams(state: &State, context: &Context<'_>, service: &str) -> Result<Vec<Value>, String> {
+pub(crate) fn upstreams(state: &State, context: &Context<'_>, service: &str) -> Result<Vec<Reachable>, String> {
     check_format(state)?;
     let mut decisions = BTreeMap::new();
     for intention in intentions::from_source(state, service) {
@@ -43,6 +42,10 @@ pub(crate) fn upstreams(state: &State, context: &Context<'_>, service: &str) -> 
     let mut destinations = Vec::from_iter(destinations.filter(|it| !state.gateways(Reach::Mesh, &it.name).is_empty()));
     // Of two with the same address, the first counts.
     destinations.sort_by_key(|entry| !state.is_named_by_terminating_gateway(&entry.name));
-    let destinations = destinations.into_iter().map(|entry| json!({"Name": entry.name, "IsDestination": true}));
+    let destinations = destinations.into_iter().map(|it| Reachable {
+        name: it.name.clone(),
+        is_destination: true,
+        ..Default::default()
+    });
     Ok(services.map(|entry| with_addresses(entry)).chain(destinations).collect())
 }

@@ -2,7 +2,6 @@
 
 use std::iter::Flatten;
 
-use quorate_base::duration::GoDuration;
 use quorate_hcl::Kind;
 pub(crate) use quorate_json::{is_blank, is_zero};
 use serde_json::{Map, Value};
@@ -24,8 +23,6 @@ pub trait Tree {
     fn texts(&self, name: &str) -> Vec<&str>;
     /// An integer.
     fn int(&self, name: &str) -> i64;
-    /// A duration in Go's notation.
-    fn duration(&self, name: &str) -> GoDuration;
     /// A list.
     fn items(&self, name: &str) -> &[Value];
     /// A list whose items can be changed.
@@ -34,8 +31,6 @@ pub trait Tree {
     fn pairs(&self) -> Flatten<std::option::IntoIter<&Map<String, Value>>>;
     /// Whether a field is set. A record counts even if it is empty.
     fn has(&self, name: &str) -> bool;
-    /// How many of these fields are set.
-    fn count(&self, names: &[&str]) -> usize;
     /// Sets a field. Anything but a record becomes one first.
     fn set(&mut self, name: &str, value: Value);
     /// Sets a field unless it is set.
@@ -61,10 +56,6 @@ impl Tree for Value {
         self[name].as_i64().unwrap_or_default()
     }
 
-    fn duration(&self, name: &str) -> GoDuration {
-        GoDuration::parse(self.text(name)).unwrap_or_default()
-    }
-
     fn items(&self, name: &str) -> &[Value] {
         self[name].as_array().map(Vec::as_slice).unwrap_or_default()
     }
@@ -79,10 +70,6 @@ impl Tree for Value {
 
     fn has(&self, name: &str) -> bool {
         self[name].is_object() || !is_zero(&self[name])
-    }
-
-    fn count(&self, names: &[&str]) -> usize {
-        names.iter().filter(|name| self.has(name)).count()
     }
 
     fn set(&mut self, name: &str, value: Value) {
@@ -104,7 +91,7 @@ impl Tree for Value {
 }
 
 /// A text, or the default if that is empty.
-pub(crate) fn or<'a>(text: &'a str, default: &'a str) -> &'a str {
+pub fn or<'a>(text: &'a str, default: &'a str) -> &'a str {
     if text.is_empty() { default } else { text }
 }
 

@@ -1,6 +1,7 @@
 //! What stands in front of a service, in its sidecar or in a terminating gateway: mutual TLS and the intentions.
 
 use quorate_mesh::Tree as _;
+use quorate_mesh::model::{Extension, Mesh};
 use serde_json::{Value, json};
 
 use super::intentions::{self, Layer, Unreadable};
@@ -18,10 +19,15 @@ pub(super) struct Guard<'a> {
 }
 
 impl<'a> Guard<'a> {
-    /// Adds the filters of a service. `settings` is the `Proxy` that applies to it.
-    pub(super) fn plan(planner: &mut Planner<'_>, proxy: &'a Proxy<'a>, service: &'a str, settings: &Value) -> Self {
+    /// Adds the filters of a service. `extensions` are those that apply to it.
+    pub(super) fn plan(
+        planner: &mut Planner<'_>,
+        proxy: &'a Proxy<'a>,
+        service: &'a str,
+        extensions: &[Extension],
+    ) -> Self {
         let suffix = if service == proxy.service { String::new() } else { format!(".{service}") };
-        let callers = intentions::plan(planner, service, settings, &suffix);
+        let callers = intentions::plan(planner, service, extensions, &suffix);
         Self { proxy, service, suffix, callers }
     }
 
@@ -59,13 +65,12 @@ fn prepend(message: &mut Value, list: &str, first: Value) {
 }
 
 /// Has requests normalised before anything looks at them, as the entry `mesh` says.
-pub(super) fn normalize(manager: &mut Value, mesh: &Value) {
-    let rules = &mesh["HTTP"]["Incoming"]["RequestNormalization"];
-    manager.set("normalize_path", (!rules.has("InsecureDisablePathNormalization")).into());
-    manager.fill("merge_slashes", rules["MergeSlashes"].clone());
-    manager.fill("path_with_escaped_slashes_action", rules["PathWithEscapedSlashesAction"].clone());
-    if rules.has("HeadersWithUnderscoresAction") {
-        manager["common_http_protocol_options"]["headers_with_underscores_action"] =
-            rules["HeadersWithUnderscoresAction"].clone();
+pub(super) fn normalize(manager: &mut Value, mesh: &Mesh) {
+    let rules = mesh.http.as_ref().and_then(|http| http.incoming.as_ref()?.normalization.clone()).unwrap_or_default();
+    manager.set("normalize_path", (!rules.disable_path_normalization).into());
+    manager.fill("merge_slashes", rules.merge_slashes.into());
+    manager.fill("path_with_escaped_slashes_action", rules.escaped_slashes.map(|action| action.word()).into());
+    if let Some(action) = rules.underscores {
+        manager["common_http_protocol_options"]["headers_with_underscores_action"] = action.word().into();
     }
 }

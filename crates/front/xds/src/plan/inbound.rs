@@ -4,8 +4,8 @@ use std::net::Ipv6Addr;
 use std::time::Duration;
 
 use quorate_agent::ExposedCheck;
-use quorate_mesh::Tree as _;
-use quorate_mesh::model::{Expose, ExposedPath, PathProtocol, Protocol};
+use quorate_mesh::model::{ExposedPath, PathProtocol, Protocol};
+use quorate_mesh::{Tree as _, or};
 use serde_json::{Value, json};
 
 use super::guard::Guard;
@@ -19,7 +19,7 @@ const LOCAL_APP: &str = "local_app";
 const LOCAL_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>, checks: &[ExposedCheck]) {
-    let guard = Guard::plan(planner, proxy, proxy.service, proxy.json);
+    let guard = Guard::plan(planner, proxy, proxy.service, &proxy.own.envoy_extensions);
     match &guard.callers {
         Err(Unreadable::Refused(reason)) => planner.plan.refusal = Some(reason.clone()),
         Err(Unreadable::NotYet) => planner.is_guessing = true,
@@ -34,7 +34,7 @@ pub(super) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>, checks: &[Expos
     if let Ok(custom) = planner.custom_of(proxy, "envoy_local_cluster_json", Kind::Cluster.message()) {
         planner.add(Kind::Cluster, custom.unwrap_or_else(|| local_app(proxy)));
     }
-    for path in &Expose::from_api(&proxy.json["Expose"]).paths {
+    for path in &proxy.own.expose.paths {
         expose(planner, proxy, path, Value::Null);
     }
     for check in checks {
@@ -89,7 +89,7 @@ fn connections_max(proxy: &Proxy<'_>) -> Option<u32> {
 
 fn local_app(proxy: &Proxy<'_>) -> Value {
     let protocol = proxy.config.protocol.unwrap_or_default();
-    let mut cluster = local_cluster(proxy, LOCAL_APP, proxy.json.int("LocalServicePort"), protocol);
+    let mut cluster = local_cluster(proxy, LOCAL_APP, proxy.own.local_service_port, protocol);
     if let Some(limit) = connections_max(proxy) {
         cluster["circuit_breakers"] = json!({"thresholds": [{"max_connections": limit}]});
     }
@@ -97,8 +97,8 @@ fn local_app(proxy: &Proxy<'_>) -> Value {
 }
 
 fn local_cluster(proxy: &Proxy<'_>, name: &str, port: i64, protocol: Protocol) -> Value {
-    let host = proxy.json.text_or("LocalServiceAddress", "127.0.0.1");
-    let (address, is_literal) = match proxy.json.text("LocalServiceSocketPath") {
+    let host = or(&proxy.own.local_service_address, "127.0.0.1");
+    let (address, is_literal) = match &proxy.own.local_service_socket_path {
         path if !path.is_empty() && name == LOCAL_APP => (json!({"pipe": {"path": path}}), true),
         _ => (tcp_address(host, port), host.parse::<std::net::IpAddr>().is_ok()),
     };
@@ -115,7 +115,7 @@ fn local_cluster(proxy: &Proxy<'_>, name: &str, port: i64, protocol: Protocol) -
 /// The name of a cluster that speaks a protocol to a port of the application. It is added if there is none.
 fn exposed_cluster(planner: &mut Planner<'_>, proxy: &Proxy<'_>, port: i64, protocol: Protocol) -> String {
     let speaks_it = !protocol.is_http2() || proxy.config.protocol.is_some_and(Protocol::is_http2);
-    if port == proxy.json.int("LocalServicePort") && speaks_it {
+    if port == proxy.own.local_service_port && speaks_it {
         return LOCAL_APP.to_owned();
     }
     let mut name = format!("exposed_cluster_{port}");

@@ -3,6 +3,7 @@
 //! The filters only ever list who is allowed, so an empty one denies all. They are resources of their own, so that a
 //! listener that Envoy rejects can't keep old intentions in force.
 
+use quorate_mesh::model::Extension;
 use quorate_mesh::{Comparison, Condition, ConfigQuery, Rules, Test, Tree as _, Verdict};
 use serde_json::{Value, json};
 
@@ -66,12 +67,12 @@ pub(super) enum Unreadable {
 pub(super) fn plan(
     planner: &mut Planner<'_>,
     service: &str,
-    settings: &Value,
+    extensions: &[Extension],
     suffix: &str,
 ) -> Result<Version, Unreadable> {
     let what = format!("the intentions of {service:?}");
     let text = match &planner.look_up(&what, &Input::Config(ConfigQuery::Rules(service.into()))) {
-        _ if super::requires_extension(settings) => {
+        _ if super::any_is_required(extensions) => {
             planner
                 .report(format!("a required Envoy extension is not served, so all callers of {service:?} are denied"));
             String::new()

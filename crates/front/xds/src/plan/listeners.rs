@@ -50,7 +50,7 @@ impl Proxy<'_> {
         chains: Vec<Value>,
         balance: Option<Balance>,
     ) -> Value {
-        let logs = &self.access_logs;
+        let logs = &self.own.access_logs;
         // The filters log the rest.
         let unrouted = access_log(logs).filter(|_| !logs.disable_listener_logs).map(|mut log| {
             log[0].set("filter", json!({"response_flag_filter": {"flags": ["NR"]}}));
@@ -64,13 +64,13 @@ impl Proxy<'_> {
 
     pub(super) fn tcp_proxy(&self, statistics: &str, cluster: &str) -> Value {
         let fields = json!({"stat_prefix": statistics, "cluster": cluster});
-        let fields = with(fields, [("access_log", access_log(&self.access_logs))]);
+        let fields = with(fields, [("access_log", access_log(&self.own.access_logs))]);
         extension("envoy.filters.network.tcp_proxy", "filters.network.tcp_proxy.v3.TcpProxy", fields)
     }
 
     /// Adds to the fields of an HTTP filter that requests get a header with the caller's certificate.
     pub(super) fn naming_the_caller(&self, mut fields: Value) -> Value {
-        if !self.mesh["HTTP"].has("SanitizeXForwardedClientCert") {
+        if !self.mesh.http.as_ref().is_some_and(|http| http.sanitize_client_certificate) {
             fields["forward_client_cert_details"] = json!("APPEND_FORWARD");
             fields["set_current_client_cert_details"] =
                 json!({"subject": true, "cert": true, "chain": true, "dns": true, "uri": true});
@@ -105,7 +105,7 @@ impl Proxy<'_> {
             ("stat_prefix", Some(statistics.into())),
             ("http_filters", Some(filters.into())),
             ("tracing", tracing.or_else(|| Some(json!({"random_sampling": {}})))),
-            ("access_log", access_log(&self.access_logs)),
+            ("access_log", access_log(&self.own.access_logs)),
             ("http2_protocol_options", protocol.is_http2().then(|| json!({}))),
             ("upgrade_configs", Some(json!([{"upgrade_type": "websocket"}]))),
             ("max_request_headers_kb", Some(self.config.max_request_headers_kb).filter(|kb| *kb > 0).map(Value::from)),

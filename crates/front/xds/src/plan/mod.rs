@@ -27,7 +27,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_agent::ExposedCheck;
-use quorate_mesh::model::{AccessLogs, Extension, ExternalDestination, ProxyConfig, ServiceDefaults};
+use quorate_mesh::model::{
+    self, Extension, ExternalDestination, Mesh, MutualTlsMode, ProxyConfig, ProxyMode, ServiceDefaults, View,
+};
 use quorate_mesh::{ConfigQuery, Tree as _, merge_defaults};
 use quorate_state::{INGRESS_GATEWAY, Service, TERMINATING_GATEWAY};
 use serde_json::{Value, json};
@@ -80,8 +82,8 @@ struct Invalid;
 
 /// The central defaults of a service that has no sidecar.
 struct Defaults {
-    /// What a sidecar would have as `Proxy`, and the `Config` in that.
-    proxy: Value,
+    extensions: Vec<Extension>,
+    /// What a sidecar would have as `Config`.
     config: ProxyConfig,
     destination: Option<ExternalDestination>,
 }
@@ -117,17 +119,16 @@ const MESH_GATEWAY: &str = "mesh-gateway";
 struct Proxy<'a> {
     registration: &'a Service,
     /// Its `Proxy`, with the central defaults.
-    json: &'a Value,
+    own: &'a model::Proxy,
     /// The typed keys of its `Config`, and all of them.
     config: ProxyConfig,
     settings: Settings<'a>,
-    access_logs: AccessLogs,
     /// The service that it acts as.
     service: &'a str,
     site: &'a Site,
     /// The config entry of that name.
-    mesh: &'a Value,
-    tls: MeshTls<'a>,
+    mesh: &'a Mesh,
+    tls: MeshTls,
 }
 
 impl Proxy<'_> {
@@ -178,49 +179,47 @@ fn is_host_name(text: &str) -> bool {
 /// The plan for an Envoy; `None` while an input has had no answer.
 pub(crate) fn envoy(source: &mut dyn Source, registration: &Registration, site: &Site) -> Option<Plan> {
     let mut planner = Planner::new(source);
-    let json = &quorate_json::value(registration.service.proxy.json()).unwrap_or_default();
+    let own = &model::Proxy::from_api(&quorate_json::value(registration.service.proxy.json()).unwrap_or_default());
     let service = &registration.identity().unwrap_or_default();
     // A sidecar's guard denies its callers instead, and its upstreams go on working.
     let is_gateway = [INGRESS_GATEWAY, TERMINATING_GATEWAY, MESH_GATEWAY].contains(&&*registration.service.kind);
-    if is_gateway && requires_extension(json) {
+    if is_gateway && any_is_required(&own.envoy_extensions) {
         planner.report("a required Envoy extension is not served, so this gateway has no listeners");
         return planner.finish();
     }
-    let mesh = &planner.json("the config entry mesh", Input::Mesh).unwrap_or_default();
+    let mesh = &Mesh::from_api(&planner.json("the config entry mesh", Input::Mesh).unwrap_or_default());
     planner.is_guessing = planner.plan.is_partial;
-    let tls = MeshTls::plan(&mut planner, &mesh["TLS"]);
-    let settings = Settings(&json["Config"]);
+    let tls = MeshTls::plan(&mut planner, mesh);
+    let settings = Settings(&own.config);
     let config = ProxyConfig::from_config(settings.0);
-    let access_logs = AccessLogs::from_api(&json["AccessLogs"]);
-    let proxy =
-        Proxy { registration: &registration.service, json, config, settings, access_logs, service, site, mesh, tls };
+    let proxy = Proxy { registration: &registration.service, own, config, settings, service, site, mesh, tls };
     match &*registration.service.kind {
         INGRESS_GATEWAY => gateway::ingress::plan(&mut planner, &proxy),
         TERMINATING_GATEWAY => gateway::terminating::plan(&mut planner, &proxy),
         MESH_GATEWAY => gateway::mesh::plan(&mut planner, &proxy),
         _ => sidecar(&mut planner, &proxy, &registration.checks),
     }
-    if json.has("EnvoyExtensions") {
+    if !own.envoy_extensions.is_empty() {
         planner.report("Envoy extensions are not served");
     }
     planner.finish()
 }
 
 /// Such an extension may be what authorizes requests.
-fn requires_extension(settings: &Value) -> bool {
-    settings.items("EnvoyExtensions").iter().any(|extension| Extension::from_api(extension).required)
+fn any_is_required(extensions: &[Extension]) -> bool {
+    extensions.iter().any(|extension| extension.required)
 }
 
 fn sidecar(planner: &mut Planner<'_>, proxy: &Proxy<'_>, checks: &[ExposedCheck]) {
     tls::add_leaf(planner, proxy.service);
     inbound::plan(planner, proxy, checks);
-    for upstream in proxy.json.items("Upstreams").iter().filter(|upstream| !upstream.has("CentrallyConfigured")) {
+    for upstream in proxy.own.upstreams.iter().filter(|upstream| !upstream.centrally_configured) {
         upstreams::plan(planner, proxy, upstream);
     }
-    if proxy.json.text("Mode") == "transparent" {
+    if proxy.own.mode == Some(ProxyMode::Transparent) {
         transparent::plan(planner, proxy);
     }
-    if proxy.json.text("MutualTLSMode") == "permissive" {
+    if proxy.own.mutual_tls_mode == Some(MutualTlsMode::Permissive) {
         planner.report("permissive mutual TLS is not served; callers need a certificate");
     }
 }
@@ -268,23 +267,23 @@ impl<'a> Planner<'a> {
         if let Data::Json(json) = &*self.read(what, input)? { Some(json.clone()) } else { None }
     }
 
-    /// Null if there is no such entry.
-    fn entry(&mut self, kind: &str, name: &str) -> Option<Value> {
+    /// Nothing is set in it if there is no such entry.
+    fn entry<T: View>(&mut self, kind: &str, name: &str) -> Option<T> {
         let query = ConfigQuery::Entry { kind: kind.into(), name: name.into() };
-        self.json(format_args!("{kind}/{name}"), Input::Config(query))
+        self.json(format_args!("{kind}/{name}"), Input::Config(query)).as_ref().map(T::from_api)
     }
 
     fn defaults(&mut self, what: impl Display, service: &str) -> Option<Defaults> {
         let query = ConfigQuery::ProxyDefaults { service: service.into(), upstreams: Vec::new() };
         let answer = self.json(what, Input::Config(query))?;
         let proxy = quorate_json::value(merge_defaults(&answer.to_string(), "{}")).unwrap_or_default();
-        let config = ProxyConfig::from_config(&proxy["Config"]);
-        Some(Defaults { proxy, config, destination: ServiceDefaults::from_api(&answer["Service"]).destination })
+        let model::Proxy { envoy_extensions: extensions, config, .. } = model::Proxy::from_api(&proxy);
+        let destination = ServiceDefaults::from_api(&answer["Service"]).destination;
+        Some(Defaults { extensions, config: ProxyConfig::from_config(&config), destination })
     }
 
-    /// Empty if it can't be read.
-    fn list(&mut self, what: impl Display, query: ConfigQuery) -> Vec<Value> {
-        if let Some(Value::Array(items)) = self.json(what, Input::Config(query)) { items } else { Vec::new() }
+    fn list<T: View>(&mut self, what: impl Display, query: ConfigQuery) -> Option<Vec<T>> {
+        Some(self.json(what, Input::Config(query))?.as_array()?.iter().map(T::from_api).collect())
     }
 
     /// Empty if they can't be read.

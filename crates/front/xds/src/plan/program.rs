@@ -26,7 +26,7 @@ const C_CORE_HEAD_START: Duration = Duration::from_secs(2);
 pub(crate) fn program(source: &mut dyn Source, caller: &str, library: &str, services: &[String]) -> Option<Plan> {
     let mut planner = Planner::new(source);
     let defaults = if caller.is_empty() { None } else { planner.entry("service-defaults", caller) };
-    let defaults = ServiceDefaults::from_api(&defaults.unwrap_or_default());
+    let defaults: ServiceDefaults = defaults.unwrap_or_default();
     let head_start = if library.starts_with(C_CORE) { C_CORE_HEAD_START } else { Duration::ZERO };
     for service in services {
         let answer = planner.json(service, Input::Config(ConfigQuery::chain_without_mesh(service)));

@@ -1,31 +1,35 @@
 //! Mutual TLS. Certificates are secrets of their own, so a new one changes no listener, and cuts no connection.
 
 use quorate_mesh::Tree as _;
+use quorate_mesh::model::{Mesh, TlsVersions};
 use serde_json::{Value, json};
 
-use super::{Planner, ads_without_timeout, extension, with};
+use super::{Planner, ads_without_timeout, extension};
 use crate::inputs::{Data, Input};
 use crate::resources::Kind;
 
 const ROOTS: &str = "roots";
 
-pub(super) struct MeshTls<'a> {
+pub(super) struct MeshTls {
     /// Empty while the roots are not known.
     pub(super) cluster_id: String,
-    /// `TLS` of the config entry `mesh`.
-    rules: &'a Value,
+    incoming: TlsVersions,
+    outgoing: TlsVersions,
 }
 
-impl<'a> MeshTls<'a> {
+impl MeshTls {
     /// Adds the roots.
-    pub(super) fn plan(planner: &mut Planner<'_>, rules: &'a Value) -> Self {
+    pub(super) fn plan(planner: &mut Planner<'_>, mesh: &Mesh) -> Self {
+        let rules = mesh.tls.clone().unwrap_or_default();
+        let incoming = rules.incoming.unwrap_or_default();
+        let outgoing = rules.outgoing.unwrap_or_default();
         let roots = planner.read("the roots", Input::Roots);
         let Some(Data::Roots { cluster_id, pem }) = roots.as_deref() else {
             planner.is_guessing = true;
-            return Self { cluster_id: String::new(), rules };
+            return Self { cluster_id: String::new(), incoming, outgoing };
         };
         planner.add(Kind::Secret, json!({"name": ROOTS, "validation_context": {"trusted_ca": {"inline_string": pem}}}));
-        Self { cluster_id: cluster_id.clone(), rules }
+        Self { cluster_id: cluster_id.clone(), incoming, outgoing }
     }
 
     /// Matches the id of a service.
@@ -35,14 +39,14 @@ impl<'a> MeshTls<'a> {
 
     /// The transport socket of a listener. It takes any certificate of the mesh; the intentions decide.
     pub(super) fn server(&self, service: &str) -> Value {
-        let mut common = common(&self.rules["Incoming"], leaf(service));
+        let mut common = common(&self.incoming, leaf(service));
         common.set("validation_context_sds_secret_config", secret(ROOTS));
         downstream(json!({"common_tls_context": common, "require_client_certificate": true}))
     }
 
     /// The transport socket of a cluster, whose endpoints must have this id.
     pub(super) fn client(&self, caller: &str, sni: &str, id: &Value) -> Value {
-        let mut common = common(&self.rules["Outgoing"], leaf(caller));
+        let mut common = common(&self.outgoing, leaf(caller));
         common["combined_validation_context"] = json!({
             "default_validation_context": {"match_typed_subject_alt_names": [{"san_type": "URI", "matcher": id}]},
             "validation_context_sds_secret_config": secret(ROOTS),
@@ -71,20 +75,15 @@ fn add_certificate(planner: &mut Planner<'_>, name: &str, service: &str, hosts: 
 }
 
 /// What both ends of TLS have: a reference to a certificate, and the versions and cipher suites in `rules`.
-pub(super) fn common(rules: &Value, certificate: Value) -> Value {
-    let version = |name| rules.has(name).then(|| rules[name].clone());
-    let mut parameters = with(
-        json!({}),
-        [
-            ("tls_minimum_protocol_version", version("TLSMinVersion")),
-            ("tls_maximum_protocol_version", version("TLSMaxVersion")),
-        ],
-    );
+pub(super) fn common(rules: &TlsVersions, certificate: Value) -> Value {
+    let mut parameters = json!({});
+    parameters.fill("tls_minimum_protocol_version", rules.min_version.as_str().into());
+    parameters.fill("tls_maximum_protocol_version", rules.max_version.as_str().into());
     // Envoy's clients stop at TLS 1.2 by default.
-    if rules.text("TLSMinVersion") == "TLSv1_3" {
+    if rules.min_version == "TLSv1_3" {
         parameters.fill("tls_maximum_protocol_version", "TLSv1_3".into());
     }
-    parameters.fill("cipher_suites", rules.texts("CipherSuites").into_iter().map(cipher_suite).collect());
+    parameters.fill("cipher_suites", rules.cipher_suites.iter().map(|name| cipher_suite(name)).collect());
     json!({"tls_params": parameters, "tls_certificate_sds_secret_configs": [certificate]})
 }
 

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
-use quorate_mesh::model::{Protocol, TransparentProxy};
-use quorate_mesh::{ConfigQuery, Tree as _};
+use quorate_mesh::model::{Protocol, Reachable, Upstream, UpstreamConfig};
+use quorate_mesh::{ConfigQuery, Tree as _, or};
 use quorate_state::{Reach, TERMINATING_GATEWAY, VIRTUAL_NETWORK};
 use serde_json::{Value, json};
 
@@ -57,16 +57,17 @@ struct Port {
 pub(super) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>) {
     let missing = planner.missing;
     let mut outbound = Outbound { proxy, filters: Vec::new(), by_address: BTreeMap::new(), by_port: BTreeMap::new() };
-    for upstream in planner.list("the transparent upstreams", ConfigQuery::Upstreams(proxy.service.into())) {
-        if upstream.has("IsDestination") {
-            outbound.add_destination(planner, upstream.text("Name"));
+    let query = ConfigQuery::Upstreams(proxy.service.into());
+    for upstream in planner.list::<Reachable>("the transparent upstreams", query).unwrap_or_default() {
+        if upstream.is_destination {
+            outbound.add_destination(planner, &upstream.name);
         } else {
             outbound.add_service(planner, &upstream);
         }
     }
     // If the entry `mesh` is unknown, it may forbid this.
-    let lets_all_out = !planner.is_guessing && !proxy.mesh["TransparentProxy"].has("MeshDestinationsOnly");
-    let port = match TransparentProxy::from_api(&proxy.json["TransparentProxy"]).outbound_listener_port {
+    let lets_all_out = !planner.is_guessing && !proxy.mesh.transparent_proxy.mesh_destinations_only;
+    let port = match proxy.own.transparent_proxy.outbound_listener_port {
         0 => PORT,
         port => port.into(),
     };
@@ -97,34 +98,29 @@ impl Outbound<'_> {
     }
 
     /// The settings of an upstream: those of its own, or else those for all.
-    fn settings_of(&self, name: &str) -> Value {
-        let is_plain = |it: &&Value| {
-            it.text_or("DestinationType", "service") == "service"
-                && !it.has("DestinationPeer")
-                && it.text_or("Datacenter", &self.proxy.site.datacenter) == self.proxy.site.datacenter
+    fn settings_of(&self, name: &str) -> (Upstream, UpstreamConfig) {
+        let datacenter = &self.proxy.site.datacenter;
+        let is_plain = |it: &&Upstream| {
+            it.is_service() && it.destination_peer.is_empty() && or(&it.datacenter, datacenter) == datacenter
         };
-        let listed =
-            |name| self.proxy.json.items("Upstreams").iter().filter(is_plain).find(|it| it["DestinationName"] == name);
-        let mut settings = listed(name).cloned().unwrap_or_else(|| {
-            let mut for_all = listed("*").cloned().unwrap_or_default();
-            // The wildcard has the protocol of `proxy-defaults`, and the service may have a different one.
-            for_all["Config"].unset("protocol");
-            for_all
-        });
-        settings.set("DestinationName", name.into());
-        settings
+        let listed = |name| self.proxy.own.upstreams.iter().filter(is_plain).find(|it| it.destination_name == name);
+        let upstream = listed(name).or_else(|| listed("*")).cloned().unwrap_or_default();
+        let mut config = UpstreamConfig::from_config(&upstream.config);
+        // The wildcard has the protocol of `proxy-defaults`, and the service may have a different one.
+        config.protocol.take_if(|_| upstream.destination_name != name);
+        (Upstream { destination_name: name.into(), ..upstream }, config)
     }
 
-    fn add_service(&mut self, planner: &mut Planner<'_>, upstream: &Value) {
+    fn add_service(&mut self, planner: &mut Planner<'_>, upstream: &Reachable) {
         let proxy = self.proxy;
-        let name = upstream.text("Name");
-        let settings = self.settings_of(name);
-        let Some(target) = upstreams::service(planner, proxy, &settings) else { return };
+        let name = &upstream.name;
+        let (settings, config) = self.settings_of(name);
+        let Some(target) = upstreams::service(planner, proxy, &settings, &config) else { return };
         let found = planner
             .read(name, Input::Addresses { service: name.into(), is_dialed_directly: target.is_dialed_directly });
         let Some(Data::Addresses(Addresses { assigned, claimed, direct, .. })) = found.as_deref() else { return };
         let filter = self.add_filter(target.filter(planner, proxy, name));
-        let listed = BTreeSet::from_iter(upstream.texts("VirtualIPs").iter().filter_map(|it| it.parse().ok()));
+        let listed = BTreeSet::from_iter(upstream.virtual_ips.iter().filter_map(|it| it.parse().ok()));
         // Consul's servers list none.
         self.claim(Claim::Assigned, if listed.is_empty() { assigned } else { &listed }, filter);
         self.claim(Claim::Tagged, claimed, filter);
@@ -149,7 +145,7 @@ impl Outbound<'_> {
         let Some(defaults) = planner.defaults(name, name) else { return };
         let protocol = defaults.config.protocol.unwrap_or_default();
         let destination = &defaults.destination.unwrap_or_default();
-        let config = upstreams::config(&self.settings_of(name));
+        let (_, config) = self.settings_of(name);
         // Not its sidecars, or a token for that service could take the traffic for any address.
         let gateways = Input::Instances(Selection {
             reach: Reach::Mesh,

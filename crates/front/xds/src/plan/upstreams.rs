@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use quorate_mesh::model::{
-    self, Chain, ChainOverrides, GatewayMode, LoadBalancer, MeshGateway, Protocol, ResolverNode, UpstreamConfig,
+    self, Chain, ChainOverrides, GatewayMode, LoadBalancer, MeshGateway, Protocol, ResolverNode, Upstream,
+    UpstreamConfig,
 };
-use quorate_mesh::{ConfigQuery, Tree as _};
+use quorate_mesh::{ConfigQuery, Tree as _, or};
 use quorate_state::Reach;
 use serde_json::{Value, json};
 
@@ -45,24 +46,28 @@ impl Target {
     }
 }
 
-pub(super) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &Value) {
-    let name = upstream.text("DestinationName");
-    let is_prepared = upstream.text("DestinationType") == "prepared_query";
-    let mut id = if is_prepared { format!("prepared_query:{name}") } else { name.to_owned() };
-    if upstream.has("Datacenter") {
-        id = format!("{id}?dc={}", upstream.text("Datacenter"));
+pub(super) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &Upstream) {
+    let name = &upstream.destination_name;
+    let is_prepared = upstream.destination_type == "prepared_query";
+    let mut id = if is_prepared { format!("prepared_query:{name}") } else { name.clone() };
+    if !upstream.datacenter.is_empty() {
+        id = format!("{id}?dc={}", upstream.datacenter);
     }
-    let is_foreign = |field| upstream.text_or(field, "default") != "default";
-    if upstream.has("DestinationPeer")
-        || upstream.has("DestinationPort")
-        || is_foreign("DestinationNamespace")
-        || is_foreign("DestinationPartition")
+    let places = [&upstream.destination_namespace, &upstream.destination_partition];
+    if !upstream.destination_peer.is_empty()
+        || !upstream.destination_port.is_empty()
+        || places.iter().any(|place| or(place, "default") != "default")
     {
         return planner.report(format!(
             "the upstream {id:?} is left out: peers, namespaces, partitions and named ports are not served"
         ));
     }
-    let target = if is_prepared { prepared(planner, proxy, upstream, &id) } else { service(planner, proxy, upstream) };
+    let config = UpstreamConfig::from_config(&upstream.config);
+    let target = if is_prepared {
+        prepared(planner, proxy, upstream, &config, &id)
+    } else {
+        service(planner, proxy, upstream, &config)
+    };
     let Some(target) = target else { return };
     let custom = planner.custom("envoy_listener_json", &target.custom_listener, Kind::Listener.message());
     if let Some(listener) = custom.ok().and_then(|it| it.or_else(|| listener(planner, proxy, upstream, &id, &target))) {
@@ -74,27 +79,21 @@ pub(super) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &Valu
 fn listener(
     planner: &mut Planner<'_>,
     proxy: &Proxy<'_>,
-    upstream: &Value,
+    upstream: &Upstream,
     id: &str,
     target: &Target,
 ) -> Option<Value> {
-    let host = upstream.text_or("LocalBindAddress", "127.0.0.1");
-    let (place, address) = match (upstream.int("LocalBindPort"), upstream.text("LocalBindSocketPath")) {
+    let host = or(&upstream.local_bind_address, "127.0.0.1");
+    let (place, address) = match (upstream.local_bind_port, &*upstream.local_bind_socket_path) {
         (0, "") => return None,
         (0, path) => {
-            let mode = u32::from_str_radix(upstream.text("LocalBindSocketMode").trim_start_matches("0o"), 8);
-            (path.to_owned(), json!({"pipe": {"path": path, "mode": mode.unwrap_or_default()}}))
+            (path.to_owned(), json!({"pipe": {"path": path, "mode": upstream.socket_mode().unwrap_or_default()}}))
         }
         (port, _) => (format!("{host}:{port}"), tcp_address(host, port)),
     };
     let chain = json!({"filters": [target.filter(planner, proxy, id)]});
-    let balance = config(upstream).balance_outbound_connections;
+    let balance = UpstreamConfig::from_config(&upstream.config).balance_outbound_connections;
     Some(proxy.listener(&format!("{id}:{place}"), address, "OUTBOUND", vec![chain], balance))
-}
-
-/// The settings in an upstream of a registration.
-pub(super) fn config(upstream: &Value) -> UpstreamConfig {
-    UpstreamConfig::from_config(&upstream["Config"])
 }
 
 /// A cluster with an upstream's settings, and without TLS.
@@ -103,28 +102,31 @@ pub(super) fn cluster(name: &str, config: &UpstreamConfig, connect_timeout: Dura
 }
 
 /// Adds the clusters of an upstream that is a service.
-pub(super) fn service(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &Value) -> Option<Target> {
-    let name = upstream.text("DestinationName");
-    let config = config(upstream);
-    let mode = |level: &Value| MeshGateway::from_api(&level["MeshGateway"]).mode;
+pub(super) fn service(
+    planner: &mut Planner<'_>,
+    proxy: &Proxy<'_>,
+    upstream: &Upstream,
+    config: &UpstreamConfig,
+) -> Option<Target> {
+    let name = &upstream.destination_name;
     let overrides = ChainOverrides {
-        mesh_gateway: MeshGateway { mode: mode(upstream).or(mode(proxy.json)) },
+        mesh_gateway: MeshGateway { mode: upstream.mesh_gateway.mode.or(proxy.own.mesh_gateway.mode) },
         protocol: config.protocol,
         connect_timeout: milliseconds(config.connect_timeout_ms),
     };
     let what = format!("the upstream {name:?}");
-    let query = ConfigQuery::chain(name, upstream.text("Datacenter"), &overrides);
+    let query = ConfigQuery::chain(name, &upstream.datacenter, &overrides);
     let chain = Chain::from_answer(&planner.json(&what, Input::Config(query))?);
     if chain.targets.values().any(|target| !target.peer.is_empty()) {
         planner.report(format!("{what}: its targets in peers are left out, because peering is not served"));
     }
     // As in Consul, a router, a splitter or a resolver takes precedence over a user's own resources.
-    let customizable = if chain.is_default { &config } else { &UpstreamConfig::default() };
+    let customizable = if chain.is_default { config } else { &UpstreamConfig::default() };
     let mut custom =
         planner.custom("envoy_cluster_json", &customizable.envoy_cluster_json, Kind::Cluster.message()).ok()?;
     let mut last = String::new();
     for resolver in chain.resolvers() {
-        last = add_cluster(planner, proxy, &config, &chain, resolver, custom.take());
+        last = add_cluster(planner, proxy, config, &chain, resolver, custom.take());
     }
     let routes = if chain.is_default { to_cluster(&last) } else { routes::of_chain(planner, &chain) };
     let own = chain.targets.values().filter(|target| target.service == chain.service_name);
@@ -246,11 +248,16 @@ fn gateways_to(proxy: &Proxy<'_>, target: &model::Target) -> Option<String> {
     }
 }
 
-fn prepared(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &Value, id: &str) -> Option<Target> {
-    let config = config(upstream);
+fn prepared(
+    planner: &mut Planner<'_>,
+    proxy: &Proxy<'_>,
+    upstream: &Upstream,
+    config: &UpstreamConfig,
+    id: &str,
+) -> Option<Target> {
     let protocol = config.protocol.unwrap_or_default();
-    let query = upstream.text("DestinationName");
-    let datacenter = upstream.text_or("Datacenter", &proxy.site.datacenter);
+    let query = &upstream.destination_name;
+    let datacenter = or(&upstream.datacenter, &proxy.site.datacenter);
     let instances = Input::Prepared { datacenter: datacenter.into(), name: query.into() };
     let known = planner.look_up(format_args!("the upstream {id:?}"), &instances);
     // No certificate has the empty name.
@@ -264,7 +271,7 @@ fn prepared(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &Value, id: 
     let sni =
         if service.is_empty() { name.clone() } else { format!("{service}.default.{}", proxy.suffix_of(datacenter)) };
     let custom = planner.custom("envoy_cluster_json", &config.envoy_cluster_json, Kind::Cluster.message()).ok()?;
-    let ours = || clusters::speaking(cluster(&name, &config, milliseconds(config.connect_timeout_ms)), protocol);
+    let ours = || clusters::speaking(cluster(&name, config, milliseconds(config.connect_timeout_ms)), protocol);
     let mut cluster = custom.unwrap_or_else(ours);
     cluster.set(
         "transport_socket",
@@ -274,7 +281,7 @@ fn prepared(planner: &mut Planner<'_>, proxy: &Proxy<'_>, upstream: &Value, id: 
     planner.add(Kind::Cluster, cluster).is_provisional = matches!(known, Known::Unavailable(_));
     planner.assign(Assignment::new(&name, vec![Group::all(instances)]));
     Some(Target {
-        custom_listener: config.envoy_listener_json,
+        custom_listener: config.envoy_listener_json.clone(),
         protocol,
         label: id.into(),
         routes: to_cluster(&name),

@@ -28,7 +28,7 @@ record! {
 
     /// A port of an ingress gateway.
     pub struct IngressListener {
-        port: u16 = always("Port").between(1, 65_535),
+        port: i64 = always("Port").between(1, 65_535),
         protocol: Protocol = always("Protocol"),
         tls: Option<GatewayTls> = if_given("TLS"),
         services: Vec<IngressService> = always("Services"),
@@ -85,6 +85,29 @@ record! {
         key_file: String = if_set("KeyFile"),
         sni: String = if_set("SNI"),
         disable_auto_host_rewrite: bool = if_set("DisableAutoHostRewrite"),
+    }
+
+    /// A service behind a gateway, as `gateway-services` shows it. Only an ingress gateway has ports, protocols and hosts.
+    pub struct GatewayLink {
+        gateway: Named = always("Gateway"),
+        service: Named = always("Service"),
+        gateway_kind: String = always("GatewayKind"),
+        service_kind: String = if_set("ServiceKind"),
+        port: i64 = if_set("Port"),
+        protocol: Option<Protocol> = if_set("Protocol"),
+        hosts: Vec<String> = if_set("Hosts"),
+        from_wildcard: bool = if_set("FromWildcard"),
+        ca_file: String = if_set("CAFile"),
+        cert_file: String = if_set("CertFile"),
+        key_file: String = if_set("KeyFile"),
+        sni: String = if_set("SNI"),
+        create_index: u64 = always("CreateIndex"),
+        modify_index: u64 = always("ModifyIndex"),
+    }
+
+    /// One end of a link.
+    pub struct Named {
+        name: String = always("Name"),
     }
 
     /// The entry `mesh`.

@@ -53,6 +53,14 @@ record! {
         /// Whether it only carries the defaults of a transparent proxy, and has no listener.
         centrally_configured: bool = if_set("CentrallyConfigured"),
     }
+
+    /// A service or an external destination that a transparent proxy can reach.
+    pub struct Reachable {
+        name: String = always("Name"),
+        /// The first is the one that the servers have assigned.
+        virtual_ips: Vec<String> = if_set("VirtualIPs"),
+        is_destination: bool = if_set("IsDestination"),
+    }
 }
 
 impl Upstream {

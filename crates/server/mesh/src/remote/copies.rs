@@ -1,6 +1,7 @@
 //! What a secondary datacenter of Consul copies. It drops the fields that it doesn't know, so an intention with such a
 //! condition is sent as a denial.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
@@ -14,11 +15,12 @@ use super::served::{INTENTIONS, one_or_many};
 use crate::archived::{pack_tree, packed};
 use crate::entry::Entry;
 use crate::kinds::Kind;
-use crate::model::{Intention, ServiceIntentions, Typed};
-use crate::tree::{Tree, WILDCARD};
+use crate::model::{Action, Intention, ServiceIntentions, Source, Typed};
+use crate::tree::{Tree, WILDCARD, or};
 
 /// The last release with a table of intentions.
 const WITH_OLD_INTENTIONS: Release = [1, 8, 7];
+const DENIED: &str = "Denied, because this release of Consul can't enforce the intention";
 
 /// The entries of these kinds in an answer, each with its kind. None has a `ModifyIndex` below `modified_min`.
 pub fn pack_copies(
@@ -31,8 +33,8 @@ pub fn pack_copies(
         let kind = Kind::parse(tree.text("Kind"))?;
         tree.set("ModifyIndex", tree["ModifyIndex"].as_u64().unwrap_or_default().max(modified_min).into());
         if kind == Kind::Intentions {
-            tree.set("Sources", enforceable_sources(&tree, release).into());
             let mut entry = ServiceIntentions::from_api(&tree);
+            entry.sources = enforceable_sources(&entry, release);
             entry.normalize();
             tree.set("Sources", entry.sources.write());
         }
@@ -41,15 +43,15 @@ pub fn pack_copies(
     one_or_many(json).into_iter().filter(|tree| kinds.iter().any(|kind| kind == tree.text("Kind"))).map(pack).collect()
 }
 
-fn enforceable_sources(entry: &Value, release: Release) -> Vec<Value> {
+fn enforceable_sources(entry: &ServiceIntentions, release: Release) -> Vec<Source> {
     let is_known = |tree| unknown_in_entry(&Entry { kind: Kind::Intentions, tree }, release).is_none();
-    if !is_known(json!({"JWT": entry["JWT"]})) {
-        return vec![denied(json!({"Name": WILDCARD}))];
+    if !is_known(json!({"JWT": entry.jwt.write()})) {
+        return vec![denied(Source { name: WILDCARD.into(), ..Source::default() })];
     }
     let (mut known, unknown): (Vec<_>, Vec<_>) =
-        entry.items("Sources").iter().cloned().partition(|source| is_known(json!({"Sources": [source]})));
+        entry.sources.iter().cloned().partition(|source| is_known(json!({"Sources": [source.to_api()]})));
     // A source in a sameness group becomes one in this cluster, which may have an intention of its own.
-    let caller = |source: &Value| ["Name", "Peer"].map(|name| source.text(name).to_owned());
+    let caller = |source: &Source| [source.name.clone(), source.peer.clone()];
     let mut callers = BTreeSet::from_iter(known.iter().map(caller));
     known.extend(unknown.into_iter().filter(|source| callers.insert(caller(source))).map(denied));
     known
@@ -58,33 +60,31 @@ fn enforceable_sources(entry: &Value, release: Release) -> Vec<Value> {
 /// The intentions in an answer for Consul 1.8, which needs an id and a hash for each, and allows one for two services.
 pub fn pack_old_intentions(json: &str) -> Vec<u8> {
     let mut by_ends = BTreeMap::new();
-    for mut intention in one_or_many(json) {
-        if intention["JWT"].has("Providers") {
-            intention.set("SourceName", WILDCARD.into());
-            intention.unset("ID");
-        } else if intention.has("SourcePeer") {
+    for mut intention in one_or_many(json).iter().map(Intention::from_api) {
+        if intention.needs_jwt() {
+            intention.source_name = WILDCARD.into();
+            intention.id.clear();
+        } else if !intention.source_peer.is_empty() {
             continue;
         }
-        if unknown_in_intention(&Intention::from_api(&intention), WITH_OLD_INTENTIONS).is_some() {
-            intention = denied(intention);
+        if unknown_in_intention(&intention, WITH_OLD_INTENTIONS).is_some() {
+            intention =
+                Intention { permissions: Vec::new(), action: Action::Deny, description: DENIED.into(), ..intention };
         }
-        let ends = ["SourceName", "DestinationName"].map(|name| intention.text(name).to_lowercase());
-        intention.fill("ID", id_of(&ends).into());
-        intention.set("Hash", STANDARD.encode(digest(&SHA256, intention.to_string().as_bytes())).into());
-        if !by_ends.contains_key(&ends) || intention.text("Action") == "deny" {
+        let ends = [&intention.source_name, &intention.destination_name].map(|name| name.to_lowercase());
+        intention.id = or(&intention.id, &id_of(&ends)).to_owned();
+        intention.hash = STANDARD.encode(digest(&SHA256, intention.to_json().as_bytes()));
+        if !by_ends.contains_key(&ends) || intention.action == Action::Deny {
             by_ends.insert(ends, intention);
         }
     }
     let mut intentions = Vec::from_iter(by_ends.into_values());
-    intentions.sort_by_key(|intention| -intention.int("Precedence"));
-    packed(&intentions.into(), INTENTIONS)
+    intentions.sort_by_key(|intention| Reverse(intention.precedence));
+    packed(&intentions.write(), INTENTIONS)
 }
 
-fn denied(mut intention: Value) -> Value {
-    intention.unset("Permissions");
-    intention.set("Action", "deny".into());
-    intention.set("Description", "Denied, because this release of Consul can't enforce the intention".into());
-    intention
+fn denied(source: Source) -> Source {
+    Source { permissions: Vec::new(), action: Action::Deny, description: DENIED.into(), ..source }
 }
 
 /// A UUID that every server derives alike.
@@ -99,8 +99,8 @@ mod tests {
     use super::*;
 
     fn decisions(entry: &Value) -> Vec<String> {
-        let sources = enforceable_sources(entry, [1, 13, 9]);
-        sources.iter().map(|source| format!("{} {}", source.text("Action"), source.text("Name"))).collect()
+        let sources = enforceable_sources(&ServiceIntentions::from_api(entry), [1, 13, 9]);
+        sources.iter().map(|source| format!("{} {}", source.action.word(), source.name)).collect()
     }
 
     #[test]

@@ -8,7 +8,7 @@ use super::releases::{Release, unknown_in_intention};
 use crate::archived::{pack_tree, packed, unpack};
 use crate::entry::Entry;
 use crate::kinds::Kind;
-use crate::model::{Chain, Intention, Typed};
+use crate::model::{Action, Chain, Intention, Typed};
 use crate::shape::{Field, Shape};
 use crate::tree::{self, Tree, WILDCARD, is_blank};
 
@@ -85,38 +85,38 @@ pub fn pack_matches_by_source(json: &str, names: &[String]) -> Vec<u8> {
 pub fn pack_matches_by_destination(json: &str, names: &[String]) -> Vec<u8> {
     let answer = tree::stored(json);
     let list = |name: &String| Some(enforceable(answer.items(name), name)).filter(|list| !list.is_empty());
-    packed(&with_meta(names.iter().map(list).collect()), Shape::List(&INTENTIONS))
+    packed(&with_meta(Vec::from_iter(names.iter().map(list)).write()), Shape::List(&INTENTIONS))
 }
 
 /// An agent takes the first intention with the source's name, and drops the conditions that it doesn't know.
-fn enforceable(intentions: &[Value], destination: &str) -> Vec<Value> {
+fn enforceable(intentions: &[Value], destination: &str) -> Vec<Intention> {
     let mut kept = Vec::new();
-    for intention in intentions {
-        let may_allow = [destination, WILDCARD].contains(&intention.text("DestinationName"));
-        if intention["JWT"].has("Providers") {
-            kept.push(denial(intention, WILDCARD));
+    for intention in intentions.iter().map(Intention::from_api) {
+        let may_allow = [destination, WILDCARD].contains(&&*intention.destination_name);
+        if intention.needs_jwt() {
+            kept.push(denial(Intention { source_name: WILDCARD.into(), ..intention }));
             break;
-        } else if intention.has("SourcePeer") || !may_allow && intention.text("Action") == "allow" {
+        } else if !intention.source_peer.is_empty() || !may_allow && intention.action == Action::Allow {
             continue;
         }
-        let is_understood = unknown_in_intention(&Intention::from_api(intention), NEWEST_AGENT).is_none();
-        kept.push(if may_allow && is_understood {
-            intention.clone()
-        } else {
-            denial(intention, intention.text("SourceName"))
-        });
+        let is_understood = unknown_in_intention(&intention, NEWEST_AGENT).is_none();
+        kept.push(if may_allow && is_understood { intention } else { denial(intention) });
     }
     kept
 }
 
-fn denial(intention: &Value, source: &str) -> Value {
-    let mut denial = json!({
-        "SourceName": source, "Action": "deny", "Description": "Denied, because Consul's agent can't enforce this intention",
-    });
-    for name in ["SourceNS", "SourceType", "DestinationNS", "DestinationName", "Precedence"] {
-        denial.set(name, intention[name].clone());
+fn denial(intention: Intention) -> Intention {
+    Intention {
+        source_namespace: intention.source_namespace,
+        source_name: intention.source_name,
+        source_type: intention.source_type,
+        destination_namespace: intention.destination_namespace,
+        destination_name: intention.destination_name,
+        precedence: intention.precedence,
+        action: Action::Deny,
+        description: "Denied, because Consul's agent can't enforce this intention".into(),
+        ..Intention::default()
     }
-    denial
 }
 
 /// The chain in the answer to [`ConfigQuery::Chain`](crate::ConfigQuery::Chain).

@@ -53,7 +53,7 @@ fn remote(keys: &Value) -> Checked {
 /// Checks an optional record whose fields exclude each other.
 fn exactly_one(tree: &Value, name: &str, choices: &[&str]) -> Checked {
     ensure!(
-        !tree.has(name) || tree[name].count(choices) == 1,
+        !tree.has(name) || choices.iter().filter(|choice| tree[name].has(choice)).count() == 1,
         "{name} must specify exactly one of: {}",
         choices.join(", ")
     );

@@ -61,10 +61,9 @@ fn keepalive(settings: Settings<'_>) -> Option<Value> {
 fn add_services(planner: &mut Planner<'_>, proxy: &Proxy<'_>) {
     let missing = planner.missing;
     let query = ConfigQuery::Entries { kind: "service-resolver".into(), filter: String::new() };
-    let resolvers = planner.list("the resolvers", query);
+    let resolvers = planner.list::<Resolver>("the resolvers", query).unwrap_or_default();
     let is_provisional = planner.missing > missing;
-    let resolvers =
-        BTreeMap::from_iter(resolvers.iter().map(Resolver::from_api).map(|it| (fold(&it.name).into_owned(), it)));
+    let resolvers = BTreeMap::from_iter(resolvers.into_iter().map(|it| (fold(&it.name).into_owned(), it)));
     let none = Resolver::default();
     for service in planner.names("the services", Input::Services) {
         let found = planner.read(&service, Input::Addresses { service: service.clone(), is_dialed_directly: false });

@@ -6,7 +6,7 @@ pub(super) mod terminating;
 
 use std::collections::BTreeSet;
 
-use quorate_mesh::model::{DnsDiscovery, ProxyConfig, Resolver, Subset, Target};
+use quorate_mesh::model::{DnsDiscovery, GatewayLink, ProxyConfig, Resolver, Subset, Target};
 use quorate_mesh::{ConfigQuery, Tree as _};
 use quorate_state::{ALL_SERVICES, CheckStatus, Reach, fold};
 use serde_json::{Value, json};
@@ -78,15 +78,16 @@ fn listen_by_name(
     }
 }
 
-/// The gateway's links to services. Those that the token may not read are reported, as far as the entry names them.
-fn links(planner: &mut Planner<'_>, proxy: &Proxy<'_>, entry: &Value) -> Vec<Value> {
+/// The gateway's links to services. Those that the token may not read are reported, if they are `listed` in the entry.
+fn links<'a>(
+    planner: &mut Planner<'_>,
+    proxy: &Proxy<'_>,
+    listed: impl Iterator<Item = &'a String>,
+) -> Vec<GatewayLink> {
     let query = ConfigQuery::GatewayServices(proxy.service.into());
-    let Some(Value::Array(links)) = planner.json("the gateway's services", Input::Config(query)) else {
-        return Vec::new();
-    };
-    let found = BTreeSet::from_iter(links.iter().map(|link| fold(link["Service"].text("Name"))));
-    for service in entry.items("Listeners").iter().chain([entry]).flat_map(|it| it.items("Services")) {
-        let name = service.text("Name");
+    let Some(links) = planner.list::<GatewayLink>("the gateway's services", query) else { return Vec::new() };
+    let found = BTreeSet::from_iter(links.iter().map(|link| fold(&link.service.name)));
+    for name in listed {
         if name != ALL_SERVICES && !found.contains(&fold(name)) {
             planner.report(format!("{name:?} is left out; the gateway's token needs service:read on it"));
         }

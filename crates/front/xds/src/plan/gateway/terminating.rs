@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use quorate_mesh::Tree as _;
-use quorate_mesh::model::{Protocol, Resolver};
+use quorate_mesh::model::{GatewayLink, Protocol, Resolver, TerminatingGateway};
 use quorate_state::{CheckStatus, Reach, TERMINATING_GATEWAY};
 use serde_json::{Value, json};
 
@@ -20,8 +20,7 @@ use crate::resources::Kind;
 /// A service behind the gateway.
 struct Linked<'a> {
     name: &'a str,
-    /// As `gateway-services` has it.
-    link: &'a Value,
+    link: &'a GatewayLink,
     defaults: Defaults,
     resolver: Resolver,
     rewrites_host: bool,
@@ -29,11 +28,11 @@ struct Linked<'a> {
 
 pub(in crate::plan) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>) {
     let missing = planner.missing;
-    let entry = planner.entry(TERMINATING_GATEWAY, proxy.service).unwrap_or_default();
-    let mut links = super::links(planner, proxy, &entry);
-    links.retain(|link| link.text("GatewayKind") == TERMINATING_GATEWAY);
+    let entry: TerminatingGateway = planner.entry(TERMINATING_GATEWAY, proxy.service).unwrap_or_default();
+    let mut links = super::links(planner, proxy, entry.services.iter().map(|service| &service.name));
+    links.retain(|link| link.gateway_kind == TERMINATING_GATEWAY);
     // Of two services with one server name, the one that the entry names counts.
-    links.sort_by_key(|link| link.has("FromWildcard"));
+    links.sort_by_key(|link| link.from_wildcard);
     let mut chains = BTreeMap::new();
     for link in &links {
         if let Some(linked) = Linked::read(planner, &entry, link) {
@@ -45,28 +44,28 @@ pub(in crate::plan) fn plan(planner: &mut Planner<'_>, proxy: &Proxy<'_>) {
 }
 
 impl<'a> Linked<'a> {
-    fn read(planner: &mut Planner<'_>, entry: &Value, link: &'a Value) -> Option<Self> {
-        let name = link["Service"].text("Name");
+    fn read(planner: &mut Planner<'_>, entry: &TerminatingGateway, link: &'a GatewayLink) -> Option<Self> {
+        let name = link.service.name.as_str();
         if !is_routable(planner, name) {
             return None;
         }
         let defaults = planner.defaults(format_args!("the defaults of {name:?}"), name);
-        let resolver = Resolver::from_api(&planner.entry("service-resolver", name)?);
+        let resolver = planner.entry("service-resolver", name)?;
         let defaults = defaults?;
-        let listed_as = if link.has("FromWildcard") { "*" } else { name };
-        let listed = entry.items("Services").iter().find(|service| service.text("Name") == listed_as);
+        let listed_as = if link.from_wildcard { "*" } else { name };
+        let listed = entry.services.iter().find(|service| service.name == listed_as);
         Some(Self {
             name,
             link,
             defaults,
             resolver,
-            rewrites_host: listed.is_none_or(|service| !service.has("DisableAutoHostRewrite")),
+            rewrites_host: listed.is_none_or(|service| !service.disable_auto_host_rewrite),
         })
     }
 
     /// Adds its resources, and its filter chains by server name. Without the permissions of a sidecar, it gets none.
     fn plan(&self, planner: &mut Planner<'_>, proxy: &Proxy<'_>, chains: &mut BTreeMap<String, Value>) {
-        let guard = Guard::plan(planner, proxy, self.name, &self.defaults.proxy);
+        let guard = Guard::plan(planner, proxy, self.name, &self.defaults.extensions);
         match guard.callers {
             Err(Unreadable::Refused(_)) => return,
             Err(Unreadable::NotYet) => return planner.miss(),
@@ -124,19 +123,20 @@ impl<'a> Linked<'a> {
 
     /// TLS to the service, if the entry names a CA for it.
     fn origination(&self) -> Option<Value> {
-        let file = |field| self.link.has(field).then(|| json!({"filename": self.link[field]}));
-        let mut common = json!({"validation_context": {"trusted_ca": file("CAFile")?}});
-        if let Some((chain, key)) = file("CertFile").zip(file("KeyFile")) {
+        let GatewayLink { ca_file, cert_file, key_file, sni, .. } = self.link;
+        let file = |path: &str| (!path.is_empty()).then(|| json!({"filename": path}));
+        let mut common = json!({"validation_context": {"trusted_ca": file(ca_file)?}});
+        if let Some((chain, key)) = file(cert_file).zip(file(key_file)) {
             common["tls_certificates"] = json!([{"certificate_chain": chain, "private_key": key}]);
         }
-        if self.link.has("SNI") {
+        if !sni.is_empty() {
             common["validation_context"]["match_typed_subject_alt_names"] =
-                json!([{"san_type": "DNS", "matcher": {"exact": self.link["SNI"]}}]);
+                json!([{"san_type": "DNS", "matcher": {"exact": sni}}]);
         }
         if self.protocol().is_http2() {
             common["alpn_protocols"] = json!(["h2"]);
         }
-        Some(tls::upstream(json!({"common_tls_context": common, "sni": self.link.text("SNI")})))
+        Some(tls::upstream(json!({"common_tls_context": common, "sni": sni})))
     }
 
     fn protocol(&self) -> Protocol {
