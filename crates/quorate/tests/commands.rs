@@ -405,7 +405,10 @@ fn files_from_windows_are_read() {
     for encoding in 0..2 {
         let saved = |text: &str| saved_on_windows(text)[encoding].clone();
         std::fs::write(scratch.path("token"), saved(secret)).unwrap();
-        assert_eq!(agent.tell(&["kv", "import", &token, "-"], &saved("[\n{\"key\":\"café\"}]")), "Imported: café\n");
+        assert_eq!(
+            agent.tell(&["kv", "import", &token, "-"], &saved("[\n{\"key\":\"café\",\"value\":\"\"}]")),
+            "Imported: café\n"
+        );
         agent.tell(&["kv", "put", &token, "-base64", "k", "-"], &saved("YQ=="));
         assert_eq!(agent.tell(&["kv", "get", &token, "k"], b""), "a\n");
         // A value is data, not text.
@@ -484,7 +487,7 @@ fn names_can_neither_forge_lines_nor_control_a_terminal() {
     let agent = Agent::start_in_memory(&[&format!("-node={NAME}")]);
     agent.tell(&["maint", "-enable", &format!("-reason={NAME}")], b"");
     agent.tell(&["services", "register", &format!("-name={NAME}"), "-id=s"], b"");
-    let imported = agent.tell(&["kv", "import", &serde_json::json!([{"key": NAME}]).to_string()], b"");
+    let imported = agent.tell(&["kv", "import", &serde_json::json!([{"key": NAME, "value": ""}]).to_string()], b"");
     assert_eq!(imported, "Imported: a\\nforged\\u{1b}[2K\n");
     for line in [
         "members",

@@ -120,6 +120,7 @@ impl Filled {
             _ if method == "DELETE" && pattern != "/v1/operator/keyring" => json!({}),
             "/v1/agent/service/register" => Self::service(),
             "/v1/agent/check/register" => json!({ "Name": "more", "ServiceID": NAME, "TTL": "1h" }),
+            "/v1/internal/service-virtual-ip" => json!({ "Service": NAME, "ManualVIPs": [] }),
             "/v1/agent/check/update/" => json!({ "Status": "passing" }),
             "/v1/catalog/register" | "/v1/catalog/deregister" => json!({ "Node": NAME, "Address": "10.0.0.1" }),
             "/v1/agent/connect/authorize" => {

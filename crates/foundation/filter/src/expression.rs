@@ -78,7 +78,7 @@ fn is_identifier(part: &[u8]) -> bool {
 }
 
 /// A string literal. In this grammar, a quoted string can't contain its own quotation mark, not even escaped.
-fn literal(bytes: &[u8]) -> String {
+pub fn literal(bytes: &[u8]) -> String {
     quote_with(bytes, "\\x22")
 }
 

@@ -43,6 +43,7 @@ use std::sync::Arc;
 pub use budget::{Budget, OverBudget};
 pub use compile::COMPILED_BYTES_MAX;
 pub use error::FilterError;
+pub use expression::literal;
 pub use select::{FieldValue, Records, Select};
 
 use predicate::{Missing, Predicate};

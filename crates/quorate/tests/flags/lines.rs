@@ -96,7 +96,7 @@ pub(super) const LINES: &[(&str, &str)] = &[
     ("kv export", "a"),
     ("kv get", "a/b/c"),
     ("kv history", "a/b/c"),
-    ("kv import", r#"[{"key":"k"}]"#),
+    ("kv import", r#"[{"key":"k","value":""}]"#),
     ("kv put", "k dg=="),
     ("kv undo", "KEY_INDEX"),
     ("leave", ""),

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use quorate_filter::literal;
 use quorate_protocol::{FilterText, NODE_META_MAX, NodeMeta, TAGS_MAX, Tags};
 
 use crate::call::Call;
-use crate::go::quote;
 use crate::reply::Refused;
 
 /// Which instances of a service are asked for.
@@ -35,7 +35,7 @@ pub(super) fn check_filter(call: &Call) -> FilterText {
 /// The filter of the list of services, with each `tag`.
 pub(super) fn service_filter(call: &Call) -> Result<FilterText, Refused> {
     let tags = call.parameters.all("tag").filter(|tag| !tag.is_empty());
-    let conditions = Vec::from_iter(tags.map(|tag| format!("{} in ServiceTags", quote(&*tag))));
+    let conditions = Vec::from_iter(tags.map(|tag| format!("{} in ServiceTags", literal(tag.as_bytes()))));
     refuse_many("tag", conditions.len(), TAGS_MAX)?;
     Ok(filter_and(call, conditions))
 }

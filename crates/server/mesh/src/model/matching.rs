@@ -1,16 +1,11 @@
 //! The conditions that routes and permissions put on a request.
 
-use quorate_filter::Pattern;
-use serde_json::Value;
-
-use super::names::{header, header_value, parameter, path_regex, permission_path, route_path};
+use super::names::{
+    check_regex, header, header_value, parameter, path_regex, permission_path, regex, route_path, text,
+};
 use super::record::record;
 use crate::flaw::Flaw;
 use crate::shape::Shape::{List, Upper};
-
-/// Envoy's limits on the name of a query parameter, and on the value of a header.
-const NAME_BYTES_MAX: usize = 1_024;
-const TEXT_BYTES_MAX: usize = 16_384;
 
 record! {
     /// The requests that a route takes. All conditions must hold.
@@ -137,24 +132,4 @@ tested! {
     PermissionMatch.path { path_exact: Exact, path_prefix: Prefix, path_regex: Regex };
     PermissionHeader.test { exact: Exact, prefix: Prefix, suffix: Suffix, contains: Contains, regex: Regex }
         ignoring case if ignore_case;
-}
-
-pub(super) fn name(value: &Value) -> Result<(), Flaw> {
-    one_line(value.as_str().unwrap_or_default(), NAME_BYTES_MAX)
-}
-
-pub(super) fn text(value: &Value) -> Result<(), Flaw> {
-    one_line(value.as_str().unwrap_or_default(), TEXT_BYTES_MAX)
-}
-
-pub(super) fn regex(value: &Value) -> Result<(), Flaw> {
-    text(value).and_then(|()| check_regex(value.as_str().unwrap_or_default()))
-}
-
-fn check_regex(regex: &str) -> Result<(), Flaw> {
-    Pattern::parse(regex).and_then(|_| Pattern::check_for_go(regex)).map_err(Flaw::Regex)
-}
-
-fn one_line(text: &str, bytes_max: usize) -> Result<(), Flaw> {
-    if text.len() > bytes_max || text.contains(['\0', '\n', '\r']) { Err(Flaw::Text(bytes_max)) } else { Ok(()) }
 }

@@ -2,14 +2,17 @@
 //!
 //! An empty text passes. Whether it is required depends on the other fields.
 
+use quorate_filter::Pattern;
 use serde_json::Value;
 
-use super::matching::{name, regex, text};
 use crate::flaw::Flaw;
 use crate::tree::WILDCARD;
 
 /// The longest name that a certificate can have.
 const SERVICE_BYTES_MAX: usize = 1_024;
+/// Envoy's limits on the name of a query parameter, and on the value of a header.
+const NAME_BYTES_MAX: usize = 1_024;
+const TEXT_BYTES_MAX: usize = 16_384;
 const PSEUDO_HEADERS: [&str; 5] = [":authority", ":method", ":path", ":protocol", ":scheme"];
 
 /// The catalog takes any name, but a service in the mesh needs one that a certificate and an intention can have.
@@ -83,4 +86,24 @@ pub(super) fn path_regex(value: &Value) -> Result<(), Flaw> {
 fn can_match(value: &Value, reason: &'static str, holds: impl Fn(&str) -> bool) -> Result<(), Flaw> {
     let given = value.as_str().unwrap_or_default();
     if holds(given) { Ok(()) } else { Err(Flaw::NeverMatches(given.to_owned(), reason)) }
+}
+
+pub(super) fn name(value: &Value) -> Result<(), Flaw> {
+    one_line(value.as_str().unwrap_or_default(), NAME_BYTES_MAX)
+}
+
+pub(super) fn text(value: &Value) -> Result<(), Flaw> {
+    one_line(value.as_str().unwrap_or_default(), TEXT_BYTES_MAX)
+}
+
+pub(super) fn regex(value: &Value) -> Result<(), Flaw> {
+    text(value).and_then(|()| check_regex(value.as_str().unwrap_or_default()))
+}
+
+pub(super) fn check_regex(regex: &str) -> Result<(), Flaw> {
+    Pattern::parse(regex).and_then(|_| Pattern::check_for_go(regex)).map_err(Flaw::Regex)
+}
+
+fn one_line(text: &str, bytes_max: usize) -> Result<(), Flaw> {
+    if text.len() > bytes_max || text.contains(['\0', '\n', '\r']) { Err(Flaw::Text(bytes_max)) } else { Ok(()) }
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::matching::{HttpMatch, name, text};
-use super::names::service;
+use super::matching::HttpMatch;
+use super::names::{name, service, text};
 use super::record::record;
 use super::values::{Percent, Texts, Timeout};
 use super::words::{BalancerPolicy, FailoverMode, HashField, LocalityMode, RetryOn};
