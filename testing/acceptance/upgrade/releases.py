@@ -29,8 +29,13 @@ class Release:
     commit: str
     # The first release is one server without ACLs, prepared queries or failover.
     has_clusters: bool
-    # Whether it reads all formats that become active by themselves, so that an upgrade from it can be undone.
-    can_return: bool = False
+    # The newest format that it reads.
+    format: int
+
+    @property
+    def can_return(self) -> bool:
+        """Whether it reads all formats that become active by themselves, so that an upgrade from it can be undone."""
+        return self.format >= 12
 
     def binary(self) -> str:
         """The binary that the environment names, or one built from git. That takes minutes, once."""
@@ -49,9 +54,10 @@ class Release:
 
 
 RELEASES = [
-    Release("6d91b3e", has_clusters=False),
-    Release("058a797", has_clusters=True),
-    Release("090f572", has_clusters=True, can_return=True),
+    Release("6d91b3e", has_clusters=False, format=1),
+    Release("058a797", has_clusters=True, format=6),
+    Release("090f572", has_clusters=True, format=12),
+    Release("424b236e", has_clusters=True, format=17),
 ]
 
 

@@ -173,18 +173,19 @@ def an_upgrade_is_undone(stage: Stage, release: Release) -> str:
         expect(not list(server.data.glob("raft/*.snapshot")), "no snapshot is from the old release")
     while not all(list(server.data.glob("raft/*.snapshot")) for server in servers):
         until("a large value is written", lambda: client.put("kv/filler", bytes(500_000)))
-    # It would get a virtual IP, but that must not close the way back.
+    # It would get a virtual IP, but that must not close the way back to a release without them.
+    has_virtual_ips = release.format >= 15
     native = {"Service": "meshed", "Port": 80, "Connect": {"Native": True}}
     client.put("catalog/register", {"Node": "meshed", "Address": "10.0.0.1", "Service": native})
     for node in stage.nodes:
         status = upgrade_command(node, "status")
-        expect(status.startswith("Format 12 is active."), f"{node.node} says that the old format is active", status)
-        expect("virtual IPs" in status, f"{node.node} says what waits", status)
+        expect(status.startswith(f"Format {release.format} is active."), f"{node.node} says that the old format is active", status)
+        expect(has_virtual_ips or "virtual IPs" in status, f"{node.node} says what waits", status)
     for node in [client, *servers]:
         stage.switch(node, release.binary())
     for node in stage.nodes:
         stage.switch(node, QUORATE_BIN)
-    expect(not virtual_ip(client), "there are no virtual IPs yet")
+    expect(bool(virtual_ip(client)) == has_virtual_ips, "there are virtual IPs only if the old release has them")
     finalized = upgrade_command(client, "finalize")
     expect(finalized.startswith("Finalized the upgrade"), "the upgrade is finalized", finalized)
     until("the upgrade is complete", lambda: all(it.read("operator/upgrade")["State"] == "complete" for it in stage.nodes))
