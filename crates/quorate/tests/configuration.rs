@@ -40,6 +40,39 @@ fn a_blocked_path_that_no_route_has_is_refused() {
 }
 
 #[test]
+fn a_setting_that_would_not_do_what_it_seems_to_is_refused() {
+    let scratch = Scratch::new("seeming");
+    let secret = |name: &str, text: &str| format!("acl {{ enabled = true tokens {{ {name} = {text:?} }} }}");
+    for (setting, words) in [
+        (&*secret("initial_management", "${MANAGEMENT}"), "this very text would be the secret"),
+        (&secret("agent_recovery", "$RECOVERY"), "this very text would be the secret"),
+        (&secret("agent", "{{ token }}"), "this very text would be the secret"),
+        (r#"recursors = ["192.0.2.1,192.0.2.2"]"#, "192.0.2.1,192.0.2.2"),
+        (r#"dns_config { service_ttl { "*-db" = "5s" } }"#, "only at the end"),
+        (r#"watches = [{ type = "checks" state = "critcal" args = ["true"] }]"#, "use any, passing"),
+        (r#"auto_config { authorization { static { jwks_url = "https://a" } } }"#, "without auto_config.authorization"),
+        ("# A comment\racl { default_policy = \"deny\" }\r", "without acl.enabled"),
+    ] {
+        let output = run(QUORATE, &["validate", "-dev", &scratch.file("a.hcl", setting)]);
+        assert!(!output.status.success() && text(&output.stderr).contains(words), "{setting}: {output:?}");
+    }
+}
+
+#[test]
+fn configuration_that_a_directory_skips_is_named() {
+    let scratch = Scratch::new("skipped");
+    std::fs::create_dir(scratch.path("inner")).unwrap();
+    scratch.file("inner/acl.hcl", "acl { enabled = true }");
+    let said = || {
+        let output = run(QUORATE, &["validate", "-dev", &scratch.path("")]);
+        text(&output.stdout) + &text(&output.stderr)
+    };
+    assert!(said().contains("inner: skipped, because it is a subdirectory"), "{}", said());
+    std::fs::write(scratch.path("acl.conf"), b"# caf\xe9\nacl { enabled = true }").unwrap();
+    assert!(said().contains("acl.conf: it looks like configuration"), "{}", said());
+}
+
+#[test]
 fn a_server_on_loopback_serves_https_with_a_certificate_of_its_own() {
     let scratch = Scratch::new("self-signed");
     let port = free_port();

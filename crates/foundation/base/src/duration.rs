@@ -60,6 +60,11 @@ impl GoDuration {
         u64::try_from(self.0 / 1_000_000).unwrap_or(0)
     }
 
+    /// Whether it is so short that its author must have meant a number for seconds, where that counts nanoseconds.
+    pub fn lacks_unit(self) -> bool {
+        (1..Self::from_ms(1).0).contains(&self.0)
+    }
+
     /// As `std`'s unsigned duration; zero if negative.
     pub fn to_std(self) -> std::time::Duration {
         std::time::Duration::from_nanos(u64::try_from(self.0).unwrap_or(0))

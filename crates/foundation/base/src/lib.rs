@@ -19,6 +19,7 @@ pub mod memory_disk;
 pub mod memory_network;
 pub mod metrics;
 pub mod msgpack;
+pub mod names;
 pub mod network;
 pub mod panics;
 pub mod percent;

@@ -82,7 +82,8 @@ fn skip(cursor: &mut Cursor<'_>) -> Result<(), Error> {
         cursor.take(|c| matches!(c, ' ' | '\t' | '\r' | '\n'));
         let start = *cursor;
         if cursor.eat("#") || cursor.eat("//") {
-            cursor.take(|c| c != '\n');
+            // A carriage return alone ends a line in editors, so it must not hide the next one.
+            cursor.take(|c| !matches!(c, '\n' | '\r'));
         } else if cursor.eat("/*") {
             while !cursor.eat("*/") {
                 if cursor.next().is_none() {

@@ -63,6 +63,7 @@ pub(super) fn read_values(path: &Path, format: Format, findings: &mut Findings) 
             return Vec::new();
         }
     };
+    stray::report_subdirectories(path, findings);
     let mut read = Vec::new();
     for (file, format) in files {
         match format {

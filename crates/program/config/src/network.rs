@@ -131,7 +131,7 @@ pub(super) fn host_and_port(text: &str, default_port: u16) -> Option<(String, u1
         // Addresses of IPv6 have colons of their own.
         _ => (bare, default_port),
     };
-    let is_host = !host.is_empty() && !host.contains(|c: char| c.is_whitespace() || c == '/');
+    let is_host = !host.is_empty() && !host.contains(|c: char| c.is_whitespace() || matches!(c, '/' | ',' | ';'));
     is_host.then(|| (host.to_owned(), port))
 }
 

@@ -1,5 +1,7 @@
 //! Names in rules that would miss what they were written for, because names are compared byte by byte.
 
+use quorate_base::names;
+
 use crate::resource::Resource;
 use crate::table::Scope;
 
@@ -12,29 +14,36 @@ pub enum Mistake {
     /// `/secret/`
     #[error("keys don't begin with a slash")]
     Slash,
-    /// `"web "`
-    #[error("the name begins or ends with a space")]
-    Space,
+    /// `key "secret/" { policy = "deny" }`. Before Consul 1.4, every rule was one for a prefix.
+    #[error("it denies only this very name; use a _prefix rule")]
+    NoPrefix,
+    /// One that any name can have.
+    #[error("{}", .0.reason())]
+    Name(names::Mistake),
 }
 
 impl Mistake {
-    pub(crate) fn in_name(resource: Resource, name: &str) -> Option<Self> {
-        if name.contains('*') {
-            Some(Self::Wildcard)
-        } else if resource == Resource::Key && name.starts_with('/') {
-            Some(Self::Slash)
-        } else {
-            (name.trim() != name).then_some(Self::Space)
+    pub(crate) fn in_rule(resource: Resource, scope: Scope, name: &str, denies: bool) -> Option<Self> {
+        match names::Mistake::in_name(name) {
+            Some(names::Mistake::Wildcard) => Some(Self::Wildcard),
+            Some(mistake) => Some(Self::Name(mistake)),
+            None if resource == Resource::Key && name.starts_with('/') => Some(Self::Slash),
+            None => (denies && scope == Scope::Exact && is_folder(resource, name)).then_some(Self::NoPrefix),
         }
     }
+}
+
+/// Whether a name stands for what is below it.
+fn is_folder(resource: Resource, name: &str) -> bool {
+    name.is_empty() || resource == Resource::Key && name.ends_with('/')
 }
 
 /// The rule that a name with a mistake stands for. There is none for a wildcard in the middle: the prefix before it
 /// could cover everything, and so lock its tokens out.
 pub(crate) fn meant(resource: Resource, scope: Scope, name: &str) -> Option<(Scope, &str)> {
-    let name = name.trim();
+    let name = names::trim(name);
     let name = if resource == Resource::Key { name.trim_start_matches('/') } else { name };
     let stem = name.trim_end_matches('*');
-    let scope = if stem == name { scope } else { Scope::Prefix };
+    let scope = if stem != name || is_folder(resource, name) { Scope::Prefix } else { scope };
     (!stem.contains('*')).then_some((scope, stem))
 }

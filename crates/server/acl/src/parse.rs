@@ -138,7 +138,8 @@ impl Parsed {
             self.read_block(resource, Entry { node, ..rule }, &mut levels)?;
         }
         let name = rule.key.name.as_bytes();
-        let mistake = Mistake::in_name(resource, &rule.key.name);
+        let denies = [levels.policy, levels.intentions].contains(&Some(Level::Deny));
+        let mistake = Mistake::in_rule(resource, scope, &rule.key.name, denies);
         if let Some(mistake) = mistake {
             self.note(rule.key.place, Problem::Unmatchable(excerpt(&rule.key.name), mistake));
         }

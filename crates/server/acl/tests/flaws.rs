@@ -48,7 +48,15 @@ fn a_flaw_is_refused_with_its_line_and_the_nearest_name() {
         ),
         (
             r#"node "db " { policy = "deny" }"#,
-            r#"1:6: the rule for "db " would not match what it seems to: the name begins or ends with a space"#,
+            r#"1:6: the rule for "db " would not match what it seems to: it begins or ends with a space"#,
+        ),
+        (
+            r#"key "secret/" { policy = "deny" }"#,
+            r#"1:5: the rule for "secret/" would not match what it seems to: it denies only this very name; use a _prefix rule"#,
+        ),
+        (
+            r#"key_prefix "${env}" { policy = "deny" }"#,
+            r#"1:12: the rule for "${env}" would not match what it seems to: it has a placeholder that nothing has filled in"#,
         ),
         (
             r#"namespace "default" { key "a" { policy = "deny" } }"#,
@@ -105,6 +113,9 @@ fn a_stored_flaw_takes_away_what_it_may_have_meant_and_nothing_else() {
         (r#"node { policy = "deny" }"#, Node, Read, "n"),
         (r#"node_prefix "*" { policy = "deny" }"#, Node, Read, "n"),
         (r#"key "secret/*" { policy = "deny" }"#, Key, Read, "secret/a"),
+        (r#"key "secret/" { policy = "deny" }"#, Key, Read, "secret/a"),
+        (r#"node "" { policy = "deny" }"#, Node, Read, "n"),
+        ("key_prefix \"\u{200b}secret/\" { policy = \"deny\" }", Key, Read, "secret/a"),
         (r#"key_prefix "/secret/" { policy = "read" }"#, Key, Write, "secret/a"),
         (r#"service "db " { policy = "write" intentions = "deny" }"#, Intention, Read, "db"),
         (r#"operater = "deny""#, Operator, Read, ""),
@@ -148,6 +159,7 @@ fn a_limit_is_among_the_rules_that_explain_a_refusal() {
 fn policy(keywords: [&'static str; 2]) -> impl Strategy<Value = String> {
     let level = prop::sample::select(vec!["read", "write", "deny"]);
     let rule = (prop::sample::select(keywords.to_vec()), "[ab]{0,3}", level)
+        .prop_filter("that is a flaw", |(keyword, name, level)| (*keyword, &**name, *level) != ("service", "", "deny"))
         .prop_map(|(keyword, name, level)| format!("{keyword} {name:?} {{ policy = {level:?} }}\n"));
     prop::collection::vec(rule, 0..6).prop_map(|rules| rules.concat())
 }
@@ -169,4 +181,11 @@ proptest! {
             prop_assert_eq!(allows(&written_out), is_due);
         }
     }
+}
+
+#[test]
+fn a_comment_ends_at_a_carriage_return() {
+    assert!(
+        !token(&["# Secrets\rkey_prefix \"secret/\" { policy = \"deny\" }\r"], Allow).allows(Key, Read, "secret/a")
+    );
 }

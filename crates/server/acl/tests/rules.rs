@@ -70,6 +70,12 @@ const LEVELS: [&str; 4] = ["read", "list", "write", "deny"];
 /// Whether it is exact, its name, and its place in [`LEVELS`].
 type Rule = (bool, String, usize);
 
+/// Any rule but an exact denial of the empty name, which is a flaw.
+fn sound_rule() -> impl Strategy<Value = Rule> {
+    let is_sound = |(is_exact, name, level): &Rule| !(*is_exact && name.is_empty() && LEVELS[*level] == "deny");
+    (any::<bool>(), "[ab]{0,4}", 0..LEVELS.len()).prop_filter("that is a flaw", is_sound)
+}
+
 fn text((is_exact, name, level): &Rule) -> String {
     format!("key{} {name:?} {{ policy = {:?} }}", if *is_exact { "" } else { "_prefix" }, LEVELS[*level])
 }
@@ -83,7 +89,7 @@ fn model_may_write(rules: &[Rule], key: &str) -> bool {
 proptest! {
     #[test]
     fn decisions_follow_the_most_specific_rule(
-        rules in prop::collection::vec((any::<bool>(), "[ab]{0,4}", 0..LEVELS.len()), 0..16),
+        rules in prop::collection::vec(sound_rule(), 0..16),
         key in "[ab]{0,5}",
     ) {
         let ours = token(rules.iter().map(text));

@@ -4,15 +4,17 @@
 
 use std::borrow::Cow;
 
+use quorate_base::duration::GoDuration;
 use quorate_base::spelling::did_you_mean;
 use serde_json::Value;
 
 use crate::decode::{KEY_CHARS_MAX, described, one_or_many, scalar};
 use crate::flaw::{FieldError, Flaw};
+use crate::model::go_duration;
 use crate::shape::{Field, Rule, Shape};
 use crate::tree::{Tree, is_blank};
 
-/// A shorter key that is one letter away from a known one may well be a different word.
+/// A shorter key that is one letter away from a known one may well be a different word, unless two letters are swapped.
 const MISSPELT_KEY_BYTES_MIN: usize = 8;
 
 /// The flaws in these fields of a record. `path` says where the record is, and is empty at the top.
@@ -66,6 +68,7 @@ impl Checker {
                 }
             }
             (Shape::Map(_), Value::Object(_)) => {}
+            (Shape::Duration, _) if go_duration(value).is_some_and(GoDuration::lacks_unit) => return Err(Flaw::Unit),
             _ => return scalar(value, shape).map(Cow::Owned).ok_or(Flaw::Type(described(shape))),
         }
         Ok(Cow::Borrowed(value))
@@ -83,9 +86,11 @@ impl Checker {
         for key in self.known_fields(settings, fields, path) {
             let letters = key.replace('_', "").to_ascii_lowercase();
             let is_meant = |name: &&str| {
-                name.len() >= MISSPELT_KEY_BYTES_MIN
+                let name = name.to_ascii_lowercase();
+                let is_swap = name.len() == letters.len() && strsim::hamming(&letters, &name) == Ok(2);
+                (name.len() >= MISSPELT_KEY_BYTES_MIN || is_swap)
                     && name.len().abs_diff(letters.len()) <= 1
-                    && strsim::osa_distance(&letters, &name.to_ascii_lowercase()) <= 1
+                    && strsim::osa_distance(&letters, &name) <= 1
             };
             if let Some(meant) = fields.iter().map(|field| field.name).find(is_meant) {
                 self.note(&joined(path, key), Flaw::UnknownKey(format!("; did you mean {:?}?", snake_case(meant))));

@@ -35,6 +35,9 @@ pub enum Flaw {
     /// It is a negative duration.
     #[error("it must not be negative")]
     Negative,
+    /// It is a duration that nothing can meet.
+    #[error("it is less than a millisecond; a number counts nanoseconds, so write a text such as \"5s\"")]
+    Unit,
     /// It is a regular expression that Envoy would reject for this reason.
     #[error("it is not a valid regular expression: {0}")]
     Regex(String),

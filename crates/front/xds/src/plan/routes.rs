@@ -71,10 +71,7 @@ fn check_texts(field: &str, part: &Value) -> Result<(), String> {
 
 fn condition(http: &HttpMatch) -> Result<Value, String> {
     let checked = |test: Option<Test>| test.map(|it| it.check().map(|()| it)).transpose().map_err(|it| it.to_string());
-    let mut condition = path_matcher(checked(http.path())?.as_ref());
-    if http.case_insensitive {
-        condition.set("case_sensitive", false.into());
-    }
+    let mut condition = path_matcher(checked(http.path_with_case())?.as_ref());
     let named = |name: &str, test, is_inverted| checked(test).map(|it| named_matcher(name, it.as_ref(), is_inverted));
     let headers = http.headers.iter().map(|it| named(&it.name, it.test(), it.invert));
     let methods = Some(Test::new(Comparison::Regex, &http.methods.join("|"))).filter(|_| !http.methods.is_empty());

@@ -3,10 +3,12 @@
 //! Most are certificates, scripts or backups, and are skipped. One that holds configuration is refused: skipping it
 //! might leave the agent open, and reading it might bring back settings that somebody has put aside.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+
+use quorate_base::text_file;
 
 use crate::findings::{Finding, Findings};
-use crate::{input, layer};
+use crate::layer;
 
 /// Larger files are not looked at. Configuration takes a few kilobytes.
 const BYTES_MAX: u64 = 1 << 20;
@@ -38,6 +40,16 @@ pub(super) fn report(path: &Path, findings: &mut Findings) {
     }
 }
 
+/// Warns of each subdirectory with files that would be read one level up. Kubernetes mounts files from hidden ones.
+pub(super) fn report_subdirectories(directory: &Path, findings: &mut Findings) {
+    let list = |path: &Path| std::fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
+    let would_be_read =
+        |file: PathBuf| matches!(extension(&file).as_deref(), Some("hcl" | "json")) && is_configuration(&file);
+    for inner in list(directory).filter(|inner| !is_set_aside(inner) && list(inner).any(would_be_read)) {
+        findings.warnings.push(Finding::new(format!("{}: skipped, because it is a subdirectory", inner.display())));
+    }
+}
+
 fn extension(path: &Path) -> Option<String> {
     Some(path.extension()?.to_string_lossy().to_ascii_lowercase())
 }
@@ -62,7 +74,9 @@ fn is_configuration(path: &Path) -> bool {
     if !path.metadata().is_ok_and(|found| found.is_file() && found.len() <= BYTES_MAX) {
         return false;
     }
-    let Ok(text) = input::read(path) else { return false };
+    let Ok(bytes) = std::fs::read(path) else { return false };
+    // A comment in an older encoding must not hide the rest.
+    let text = text_file::decode(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into_owned());
     let layer = quorate_hcl::parse_hcl(&text).map(|values| layer::of(path, values)).unwrap_or_default();
     // The rules of an ACL policy have keys such as `service` and `acl` too, but give neither of these.
     let has_settings = layer.entries.iter().any(|entry| !entry.value.is_null()) || !layer.definitions.is_empty();

@@ -90,6 +90,9 @@ impl Resolver<'_> {
         let ttl = |(name, value): (&String, &serde_json::Value)| {
             let seconds = seconds(value.as_str().unwrap_or_default());
             let wrong = |problem| self.report_in(PATH, name, format_args!("{name:?}: {problem}"));
+            if name.trim_end_matches('*').contains('*') {
+                self.report_in(PATH, name, format_args!("{name:?}: * is a wildcard only at the end"));
+            }
             Some((name.clone(), seconds.map_err(wrong).ok()?))
         };
         entries.into_iter().flatten().filter_map(ttl).collect()

@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use quorate_base::names::is_datacenter_name;
 use quorate_cloud::join::Query;
 use quorate_gossip::swim;
 use quorate_http::Network;
-use quorate_protocol::tags::is_datacenter_name;
 
 use super::Addresses;
 use super::cluster::PortsNeeded;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_protocol::tags::is_datacenter_name;
+use quorate_base::names::is_datacenter_name;
 
 use super::{NodeSettings, Resolver};
 use crate::network::Machine;

@@ -13,6 +13,14 @@ const SWITCHES: &[(&str, &[&str])] = &[
         "auto_config.enabled",
         &["auto_config.intro_token", "auto_config.intro_token_file", "auto_config.server_addresses"],
     ),
+    (
+        "auto_config.authorization.enabled",
+        &[
+            "auto_config.authorization.static.jwks_url",
+            "auto_config.authorization.static.jwt_validation_pub_keys",
+            "auto_config.authorization.static.oidc_discovery_url",
+        ],
+    ),
     ("limits.request_limits.mode", &["limits.request_limits.read_rate", "limits.request_limits.write_rate"]),
 ];
 

@@ -91,7 +91,12 @@ impl Question {
             "checks" => {
                 let path = match (subject.service.as_str(), subject.state.as_str()) {
                     ("", "") => "/v1/health/state/any".to_owned(),
-                    ("", state) => format!("/v1/health/state/{state}"),
+                    ("", state @ ("any" | "passing" | "warning" | "critical" | "unknown")) => {
+                        format!("/v1/health/state/{state}")
+                    }
+                    ("", state) => {
+                        return Err(format!("Invalid [state] {state:?}; use any, passing, warning or critical"));
+                    }
                     (service, "") => format!("/v1/health/checks/{service}"),
                     _ => return Err("Cannot specify service and state".to_owned()),
                 };

@@ -20,6 +20,8 @@ pub(super) enum Ineffective {
     TwoKinds(&'static str, &'static str),
     #[error("{0} must not be negative")]
     Negative(&'static str),
+    #[error("{0} is less than a millisecond; a number counts nanoseconds, so write a text such as \"5s\"")]
+    Unit(&'static str),
     #[error("{field} has no effect without {needs}")]
     Unused { field: &'static str, needs: &'static str },
     #[error("ServiceID is {0:?}, but the check is part of a different service")]
@@ -57,7 +59,7 @@ pub(super) fn service(body: &ServiceDefinition) -> Result<(), Ineffective> {
 /// Checks one check that is valid otherwise.
 pub(super) fn check(check: &AgentCheckDefinition) -> Result<(), Ineffective> {
     one_kind(check)?;
-    no_negative_numbers(check)?;
+    possible_numbers(check)?;
     no_unused_fields(check)
 }
 
@@ -78,7 +80,7 @@ pub fn validate_for_catalog(definition: CatalogDefinition) -> Result<(), Definit
         deregister_critical_service_after: definition.deregister_critical_service_after,
         ..Default::default()
     };
-    Ok(one_kind(&check).and_then(|()| no_negative_numbers(&check))?)
+    Ok(one_kind(&check).and_then(|()| possible_numbers(&check))?)
 }
 
 impl From<Ineffective> for DefinitionError {
@@ -104,17 +106,23 @@ fn one_kind(check: &AgentCheckDefinition) -> Result<(), Ineffective> {
     }
 }
 
-fn no_negative_numbers(check: &AgentCheckDefinition) -> Result<(), Ineffective> {
-    let numbers = [
-        ("TTL", check.ttl.0),
-        ("Interval", check.interval.0),
-        ("Timeout", check.timeout.0),
-        ("DeregisterCriticalServiceAfter", check.deregister_critical_service_after.0),
+fn possible_numbers(check: &AgentCheckDefinition) -> Result<(), Ineffective> {
+    let durations = [
+        ("TTL", check.ttl),
+        ("Interval", check.interval),
+        ("Timeout", check.timeout),
+        ("DeregisterCriticalServiceAfter", check.deregister_critical_service_after),
+    ];
+    if let Some((field, _)) = durations.into_iter().find(|(_, duration)| duration.lacks_unit()) {
+        return Err(Ineffective::Unit(field));
+    }
+    let counts = [
         ("SuccessBeforePassing", check.success_before_passing),
         ("FailuresBeforeWarning", check.failures_before_warning),
         ("FailuresBeforeCritical", check.failures_before_critical),
     ];
-    numbers.into_iter().find(|(_, number)| *number < 0).map_or(Ok(()), |(field, _)| Err(Ineffective::Negative(field)))
+    let mut numbers = durations.into_iter().map(|(field, duration)| (field, duration.0)).chain(counts);
+    numbers.find(|(_, number)| *number < 0).map_or(Ok(()), |(field, _)| Err(Ineffective::Negative(field)))
 }
 
 fn no_unused_fields(check: &AgentCheckDefinition) -> Result<(), Ineffective> {
@@ -126,7 +134,8 @@ fn no_unused_fields(check: &AgentCheckDefinition) -> Result<(), Ineffective> {
     // An alias on this node is never run. Nomad reports its scripts to TTL checks, and leaves their `Timeout` in.
     let runs = ("AliasNode, in an alias check", check.alias_service.is_empty() || !check.alias_node.is_empty());
     let fields = [
-        ("Method", !check.method.is_empty(), http),
+        // Some clients fill in the default for every kind.
+        ("Method", !matches!(&*check.method, "" | "GET"), http),
         ("Header", !check.header.is_empty(), http),
         ("Body", !check.body.is_empty(), http),
         ("DisableRedirects", check.disable_redirects, http),
@@ -195,6 +204,7 @@ mod tests {
             (r#""TTL":"1s","SuccessBeforePassing":-1"#, "SuccessBeforePassing must not be negative"),
             (r#""TCP":"x","Interval":"1s","Method":"POST""#, "Method has no effect without HTTP"),
             (r#""GRPC":"x","Interval":"1s","Header":{"a":["b"]}"#, "Header has no effect without HTTP"),
+            (r#""TTL":30"#, "TTL is less than a millisecond"),
             (r#""TTL":"1s","Body":"b""#, "Body has no effect without HTTP"),
             (r#""TTL":"1s","DisableRedirects":true"#, "DisableRedirects has no effect without HTTP"),
             (r#""GRPC":"x","Interval":"1s","TCPUseTLS":true"#, "TCPUseTLS has no effect without TCP"),
@@ -262,6 +272,7 @@ mod tests {
             r#"{"DockerContainerID":"c","Shell":"/bin/sh","Args":["a"],"Interval":"1s"}"#,
             r#"{"AliasNode":"n","AliasService":"s","Interval":"1s"}"#,
             r#"{"H2PING":"x","Interval":"1s","TLSSkipVerify":true}"#,
+            r#"{"TCP":"x","Interval":"1s","Method":"GET"}"#,
         ] {
             assert_eq!(errors_in_service(check), ["accepted"; 3], "{check}");
         }

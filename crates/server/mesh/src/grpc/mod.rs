@@ -27,7 +27,9 @@ use crate::chain::CONNECT_TIMEOUT;
 use crate::entry::Entry;
 use crate::kinds::Kind;
 use crate::lookup::Lookup;
-use crate::model::{Chain, Node, Protocol, Resolver, ResolverNode, Route, Router, ServiceDefaults, Splitter};
+use crate::model::{
+    Action, Chain, Node, Protocol, Resolver, ResolverNode, Route, Router, ServiceDefaults, ServiceIntentions, Splitter,
+};
 
 const MILLION: u64 = 1_000_000;
 
@@ -138,6 +140,11 @@ pub(crate) fn warnings(state: &State, entry: &Entry) -> Vec<String> {
         Kind::Resolver if entries.protocol(name).is_http2() => resolver(&entry.view(), &mut gaps),
         Kind::ProxyDefaults if entries.global_protocol().is_http2() => {
             defaults::global(&entry.view(), &mut gaps.of(entry.kind, name));
+        }
+        Kind::Intentions if entries.protocol(name) == Protocol::Grpc => {
+            let sources = entry.view::<ServiceIntentions>().sources;
+            let denies = sources.iter().any(|source| source.action == Action::Deny || !source.permissions.is_empty());
+            gaps.of(entry.kind, name).add_if(denies, "nothing enforces a denial; only a sidecar of the service does");
         }
         Kind::ServiceDefaults => service_defaults(&entry.view(), &mut entries, &mut gaps),
         _ => {}

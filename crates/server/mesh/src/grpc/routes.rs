@@ -93,7 +93,7 @@ fn edits(request: Option<&HeaderEdits>, response: Option<&HeaderEdits>, gaps: &m
 /// Fails with the reason why the route is left out.
 fn condition(http: &HttpMatch, gaps: &mut Notes<'_>) -> Result<Condition, &'static str> {
     let HttpMatch {
-        case_insensitive,
+        case_insensitive: _,
         headers,
         query_parameters,
         methods,
@@ -108,9 +108,7 @@ fn condition(http: &HttpMatch, gaps: &mut Notes<'_>) -> Result<Condition, &'stat
     if !methods.is_empty() && !methods.iter().any(|method| method == "POST") {
         return Err("a route whose Methods lack POST is left out, because each call is a POST");
     }
-    // As in Envoy, a regular expression decides about case itself.
-    let path =
-        http.path().map(|it| Test { ignores_case: *case_insensitive && it.comparison != Comparison::Regex, ..it });
+    let path = http.path_with_case();
     let mut headers: Vec<_> = headers.iter().map(header).collect::<Result<_, _>>()?;
     // Despite A28, grpc-go routes as if a call had no content type.
     headers.retain(|header| !takes_any_content_type(header));

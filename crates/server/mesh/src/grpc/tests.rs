@@ -48,6 +48,13 @@ fn each_setting_of_a_destination_applies_or_is_named() {
 }
 
 #[test]
+fn case_insensitive_applies_to_a_regular_expression() {
+    let chain = routed(&[json!({"Match": {"HTTP": {"PathRegex": "/a.*", "CaseInsensitive": true}}})]);
+    let translation = Translation::new(&chain, &ServiceDefaults::default());
+    assert_eq!(translation.routes[0].condition.path.as_ref().unwrap().operand, "(?i)/a.*");
+}
+
+#[test]
 fn a_condition_that_grpc_cannot_evaluate_takes_its_route_along() {
     let lacks = |name| json!({"Header": [{"Name": name, "Present": true, "Invert": true}]});
     let others = [json!({"Methods": ["GET"]}), json!({"QueryParam": [{"Name": "a"}]}), json!({"PathRegex": "("})];

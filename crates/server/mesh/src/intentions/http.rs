@@ -80,7 +80,8 @@ fn matches(http: &PermissionMatch, reading: Reading) -> Result<Condition, Flaw> 
 fn path(test: Test, reading: Reading) -> Condition {
     let regex = |text: &str| Condition::Path(Test::new(Comparison::Regex, text));
     let is_ambiguous = Condition::Any(vec![regex(HIDDEN_DOTS), not(regex(READABLE))]);
-    let literal = || any_spelling(&test.operand);
+    // A stored denial may have a `*`, which its author took for a wildcard.
+    let literal = || Vec::from_iter(test.operand.split('*').map(any_spelling)).join("(?s:.*)");
     let respelled = match (reading, test.comparison) {
         (Reading::Narrow, _) => return Condition::All(vec![Condition::Path(test), not(is_ambiguous)]),
         (Reading::Wide, Comparison::Exact) => regex(&format!("{}(?:;[^/]*)?", literal())),
@@ -248,6 +249,13 @@ mod tests {
         for path in ["/", "/administrator", "/files/a%2Fb", "/x//y", "/?/admin/"] {
             assert!(allows("deny", &admin, path, &[]), "{path}");
         }
+    }
+
+    #[test]
+    fn a_stored_wildcard_denies_what_it_was_meant_to_and_allows_nothing() {
+        let admin = json!({"PathExact": "/admin/*"});
+        assert!(!allows("deny", &admin, "/admin/users", &[]) && allows("deny", &admin, "/shop", &[]));
+        assert!(!allows("allow", &admin, "/admin/users", &[]));
     }
 
     #[test]

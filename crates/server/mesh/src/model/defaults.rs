@@ -9,6 +9,7 @@ use super::record::record;
 use super::routing::{FailoverPolicy, Locality, NO_PEERS};
 use super::values::Texts;
 use super::words::{Balance, DnsDiscovery, GatewayMode, LogType, MutualTlsMode, PathProtocol, Protocol, ProxyMode};
+use crate::flaw::Flaw;
 use crate::shape::Shape::Int;
 
 const NO_PERMISSIVE_TLS: &str = "callers always need a certificate";
@@ -139,8 +140,8 @@ record! {
     pub struct UpstreamConfig {
         name: String = if_set("Name").checked(service_or_all),
         peer: String = if_set("Peer").unserved(NO_PEERS),
-        envoy_listener_json: String = if_set("EnvoyListenerJSON"),
-        envoy_cluster_json: String = if_set("EnvoyClusterJSON"),
+        envoy_listener_json: String = if_set("EnvoyListenerJSON").checked(json_text),
+        envoy_cluster_json: String = if_set("EnvoyClusterJSON").checked(json_text),
         protocol: Option<Protocol> = if_set("Protocol"),
         /// Zero if it is not set.
         connect_timeout_ms: u32 = if_set("ConnectTimeoutMs").stored_as(Int),
@@ -199,4 +200,10 @@ impl ProxyDefaults {
     pub fn protocol(&self) -> Protocol {
         ProxyConfig::from_config(&self.config).protocol.unwrap_or_default()
     }
+}
+
+fn json_text(value: &Value) -> Result<(), Flaw> {
+    let text = value.as_str().unwrap_or_default();
+    let is_valid = text.is_empty() || quorate_json::value(text).is_ok_and(|it| it.is_object());
+    if is_valid { Ok(()) } else { Err(Flaw::Type("the text of a JSON object")) }
 }

@@ -100,6 +100,16 @@ impl Test {
     }
 }
 
+impl HttpMatch {
+    /// The test of the path, with `CaseInsensitive`. Envoy and gRPC leave case to a regular expression itself.
+    pub fn path_with_case(&self) -> Option<Test> {
+        self.path().map(|test| match test.comparison {
+            Comparison::Regex if self.case_insensitive => Test { operand: format!("(?i){}", test.operand), ..test },
+            _ => Test { ignores_case: self.case_insensitive, ..test },
+        })
+    }
+}
+
 /// A record with several fields for a test, of which a valid one sets at most one.
 pub(crate) trait Tested {
     /// The tests that are set.

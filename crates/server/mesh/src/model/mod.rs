@@ -27,7 +27,7 @@ pub(crate) use self::matching::Tested;
 pub use self::matching::{Comparison, HeaderMatch, HttpMatch, PermissionHeader, PermissionMatch, QueryMatch, Test};
 pub use self::proxy::*;
 pub use self::record::View;
-pub(crate) use self::record::{Typed, object, record, show};
+pub(crate) use self::record::{Typed, go_duration, object, record, show};
 pub use self::routing::*;
 pub use self::values::*;
 pub use self::words::*;

@@ -2,6 +2,7 @@
 //!
 //! An empty text passes. Whether it is required depends on the other fields.
 
+use quorate_base::names::{Mistake, is_datacenter_name};
 use quorate_filter::Pattern;
 use serde_json::Value;
 
@@ -18,21 +19,24 @@ const PSEUDO_HEADERS: [&str; 5] = [":authority", ":method", ":path", ":protocol"
 /// The catalog takes any name, but a service in the mesh needs one that a certificate and an intention can have.
 pub(crate) fn service(value: &Value) -> Result<(), Flaw> {
     let name = value.as_str().unwrap_or_default();
-    let is_invisible = |it: char| it.is_whitespace() || matches!(it, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}');
-    let reason = match name {
-        WILDCARD => "the wildcard does not work here",
+    let reason = match Mistake::in_name(name) {
+        _ if name == WILDCARD => "the wildcard does not work here",
         _ if name.contains('/') => "it has a slash; write the name without a namespace",
-        _ if name.contains('*') => "wildcard character '*' cannot be used with partial values",
-        _ if name.contains(char::is_control) => "it has a control character",
-        _ if name.trim_matches(is_invisible) != name => "it starts or ends with a space",
-        _ if name.len() > SERVICE_BYTES_MAX => "it is too long for a certificate",
-        _ => return Ok(()),
+        Some(Mistake::Wildcard) => "wildcard character '*' cannot be used with partial values",
+        Some(mistake) => mistake.reason(),
+        None if name.len() > SERVICE_BYTES_MAX => "it is too long for a certificate",
+        None => return Ok(()),
     };
     Err(Flaw::ServiceName(name.to_owned(), reason))
 }
 
 pub(crate) fn service_or_all(value: &Value) -> Result<(), Flaw> {
     if *value == WILDCARD { Ok(()) } else { service(value) }
+}
+
+pub(super) fn datacenter(value: &Value) -> Result<(), Flaw> {
+    let reason = "the name of a datacenter has only lower-case letters, digits, - and _";
+    can_match(value, reason, |it| it.is_empty() || is_datacenter_name(it))
 }
 
 pub(super) fn header(value: &Value) -> Result<(), Flaw> {
@@ -61,7 +65,14 @@ pub(super) fn host(value: &Value) -> Result<(), Flaw> {
 pub(super) fn permission_path(value: &Value) -> Result<(), Flaw> {
     text(value)?;
     can_match(value, "a path is compared without its query", |it| !it.contains(['?', '#']))?;
-    can_match(value, "write a space as %20", |it| !it.ends_with(' '))
+    can_match(value, "write a space as %20", |it| !it.ends_with(' '))?;
+    let path = value.as_str().unwrap_or_default();
+    let reason = match Mistake::in_name(path) {
+        Some(Mistake::Wildcard) => "* is not a wildcard; use PathPrefix without it, or PathRegex",
+        Some(mistake) => mistake.reason(),
+        None => return Ok(()),
+    };
+    Err(Flaw::NeverMatches(path.to_owned(), reason))
 }
 
 pub(super) fn route_path(value: &Value) -> Result<(), Flaw> {

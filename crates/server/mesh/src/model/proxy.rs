@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::defaults::{
     AccessLogs, Expose, Extension, MeshGateway, NO_EXTENSIONS, ProxyConfig, TransparentProxy, UpstreamConfig,
 };
-use super::names::{exposed_path, service_or_all};
+use super::names::{datacenter, exposed_path, service_or_all};
 use super::record::record;
 use super::routing::{NO_PEERS, only_default};
 use super::words::{MutualTlsMode, ProxyMode};
@@ -19,7 +19,7 @@ record! {
         destination_service_name: String = if_set("DestinationServiceName").checked(service_or_all),
         local_service_address: String = if_set("LocalServiceAddress"),
         local_service_port: i64 = if_set("LocalServicePort").between(0, 65_535),
-        local_service_ports: Value = if_set("LocalServicePorts"),
+        local_service_ports: Value = if_set("LocalServicePorts").stored_as(Any),
         local_service_socket_path: String = if_set("LocalServiceSocketPath"),
         mode: Option<ProxyMode> = if_set("Mode"),
         /// It can only be inherited.
@@ -42,7 +42,7 @@ record! {
         destination_partition: String = if_set("DestinationPartition").checked(only_default),
         destination_peer: String = if_set("DestinationPeer").unserved(NO_PEERS),
         destination_port: String = if_set("DestinationPort"),
-        datacenter: String = if_set("Datacenter"),
+        datacenter: String = if_set("Datacenter").checked(datacenter),
         local_bind_address: String = if_set("LocalBindAddress"),
         local_bind_port: i64 = if_set("LocalBindPort").between(0, 65_535),
         local_bind_socket_path: String = if_set("LocalBindSocketPath"),

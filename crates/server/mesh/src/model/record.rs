@@ -180,7 +180,7 @@ impl Typed for Duration {
 }
 
 /// A duration in nanoseconds or in Go's notation.
-pub(super) fn go_duration(value: &Value) -> Option<GoDuration> {
+pub(crate) fn go_duration(value: &Value) -> Option<GoDuration> {
     value.as_i64().map(GoDuration).or_else(|| GoDuration::parse(value.as_str()?).ok())
 }
 

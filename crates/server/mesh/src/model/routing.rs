@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::matching::HttpMatch;
-use super::names::{name, service, text};
+use super::names::{datacenter, name, service, text};
 use super::record::record;
 use super::values::{Percent, Texts, Timeout};
 use super::words::{BalancerPolicy, FailoverMode, HashField, LocalityMode, RetryOn};
@@ -114,7 +114,7 @@ record! {
         service_subset: String = if_set("ServiceSubset"),
         namespace: String = if_set("Namespace").checked(only_default),
         partition: String = if_set("Partition").checked(only_default),
-        datacenter: String = if_set("Datacenter"),
+        datacenter: String = if_set("Datacenter").checked(datacenter),
         peer: String = if_set("Peer").unserved(NO_PEERS),
         sameness_group: String = if_set("SamenessGroup").unserved(NO_PEERS),
     }
@@ -124,7 +124,7 @@ record! {
         service: String = if_set("Service").checked(service),
         service_subset: String = if_set("ServiceSubset"),
         namespace: String = if_set("Namespace").checked(only_default),
-        datacenters: Vec<String> = if_set("Datacenters"),
+        datacenters: Vec<String> = if_set("Datacenters").checked(datacenter),
         targets: Vec<FailoverTarget> = if_set("Targets"),
         policy: Option<FailoverPolicy> = if_given("Policy"),
         sameness_group: String = if_set("SamenessGroup").unserved(NO_PEERS),
@@ -136,7 +136,7 @@ record! {
         service_subset: String = if_set("ServiceSubset"),
         partition: String = if_set("Partition").checked(only_default),
         namespace: String = if_set("Namespace").checked(only_default),
-        datacenter: String = if_set("Datacenter"),
+        datacenter: String = if_set("Datacenter").checked(datacenter),
         peer: String = if_set("Peer").unserved(NO_PEERS),
     }
 

@@ -31,6 +31,13 @@ service-intentions | sources { name = "a\nb" action = "deny" } | Sources[0].Name
 service-intentions | sources { name = "a" action = "allow" peer = "p" } | Sources[0].Peer: it can't take effect
 service-intentions | sources { name = "a" permissions { action = "deny" http { header { name = "a: b" present = true } } } } | Header[0].Name: "a: b" can never match
 service-intentions | sources { name = "a" permissions { action = "deny" http { path_prefix = "/a?b=1" } } } | PathPrefix: "/a?b=1" can never match
+service-intentions | sources { name = "a" permissions { action = "deny" http { path_prefix = "/admin/*" } } } | * is not a wildcard
+service-intentions | sources { name = "${caller}" action = "deny" } | it has a placeholder
+service-resolver | connect_timeout = 5 | ConnectTimeout: it is less than a millisecond
+service-resolver | failover "*" { datacenters = ["dc2,dc3"] } | Datacenters[0]: "dc2,dc3" can never match
+service-resolver | redirect { service = "other" } request_timeout = "1s" | RequestTimeout has no effect with Redirect
+service-defaults | upstream_config { defaults { envoy_cluster_json = "{" } } | EnvoyClusterJSON: it must be the text of a JSON object
+proxy-defaults | config { lmiits { max_connections = 1 } } | did you mean "limits"?
 service-router | routes { match { http { path_exact = "/a b" } } } | PathExact: "/a b" can never match
 service-router | routes { match { http { path_regex = "^admin/.*" } } } | PathRegex: "^admin/.*" can never match
 service-router | routes { match { http { header { name = "a" exact = "b " } } } } | Header[0].Exact: "b " can never match
@@ -245,4 +252,13 @@ fn free_form_settings_are_read_in_any_spelling() {
     assert_eq!((check.interval, check.max_failures), (Duration::from_secs(2), 3));
     let proxy = ProxyConfig::from_config(&json!({"protocol": "GRPC", "local_request_timeout_ms": 0, "bind_port": {}}));
     assert_eq!((proxy.protocol, proxy.local_request_timeout_ms, proxy.bind_port), (Some(Protocol::Grpc), Some(0), 0));
+}
+
+#[test]
+fn a_denial_for_a_service_of_grpc_programs_is_named() {
+    let mut cluster = Cluster::default();
+    let deny = r#"name = "api" sources { name = "web" action = "deny" }"#;
+    assert_eq!(cluster.put("service-intentions", deny), Ok(String::new()));
+    cluster.put("service-defaults", r#"name = "api" protocol = "grpc""#).unwrap();
+    assert!(cluster.put("service-intentions", deny).unwrap().contains("nothing enforces a denial"));
 }

@@ -79,6 +79,15 @@ fn known_subset(resolver: &Resolver, name: &str, error: std::fmt::Arguments<'_>)
 fn redirect(resolver: &Resolver, to: &Redirect) -> Checked {
     ensure!(resolver.failover.is_empty(), "Redirect and Failover cannot both be set");
     ensure!(*to != Redirect::default(), "Redirect is empty");
+    let balancer = resolver.load_balancer.clone().unwrap_or_default();
+    for (name, is_unset) in [
+        ("ConnectTimeout", resolver.connect_timeout.is_zero()),
+        ("RequestTimeout", resolver.request_timeout.is_zero()),
+        ("LoadBalancer", balancer == LoadBalancer::default()),
+    ] {
+        let service = or(&to.service, &resolver.name);
+        ensure!(is_unset || service == resolver.name, "{name} has no effect with Redirect; set it for {service:?}");
+    }
     for (name, value) in
         [("ServiceSubset", &to.service_subset), ("Namespace", &to.namespace), ("Partition", &to.partition)]
     {

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use quorate_acl::{Template, names};
 use quorate_base::duration::GoDuration;
+use quorate_base::names::is_datacenter_name;
 use quorate_protocol::bytes_of;
-use quorate_protocol::tags::is_datacenter_name;
 use quorate_state::{
     AclEntry, AuthMethod, Grants, Policy, ServiceIdentity, State, Token, built_in_policy_name, parse_id,
 };

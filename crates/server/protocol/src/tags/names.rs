@@ -57,9 +57,3 @@ pub(super) const CLIENT: &str = "node";
 pub(super) fn value<'a>(tags: &'a Tags, name: &str) -> &'a str {
     tags.get(name).map_or("", String::as_str)
 }
-
-/// Whether a datacenter can have this name.
-pub fn is_datacenter_name(name: &str) -> bool {
-    !name.is_empty()
-        && name.bytes().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || matches!(it, b'-' | b'_'))
-}

@@ -1,5 +1,6 @@
 //! The tags in the WAN pool, and who belongs there.
 
+use quorate_base::names::is_datacenter_name;
 use std::net::SocketAddr;
 
 use uuid::Uuid;
@@ -7,8 +8,7 @@ use uuid::Uuid;
 use super::lan::is_of_consul;
 use super::member::Member;
 use super::names::{
-    BUILD, DATACENTER, IN_WAN, NOT_CONSUL, PORT, PROGRAM, PROGRAM_IN_MIXED_WAN, ROLE, SERVER, Tags, USES_TLS,
-    is_datacenter_name, value,
+    BUILD, DATACENTER, IN_WAN, NOT_CONSUL, PORT, PROGRAM, PROGRAM_IN_MIXED_WAN, ROLE, SERVER, Tags, USES_TLS, value,
 };
 use super::own::Own;
 

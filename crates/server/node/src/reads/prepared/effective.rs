@@ -1,7 +1,7 @@
 //! Refuses a new query of which a part can't work. The state takes such queries, since stored ones may be like that.
 
+use quorate_base::names::is_datacenter_name;
 use quorate_base::spelling::nearest;
-use quorate_protocol::tags::is_datacenter_name;
 use quorate_state::PreparedQuery;
 
 use super::templates::texts;

@@ -1,0 +1,78 @@
+//! Finds names that can never match, because they are compared byte by byte.
+//!
+//! Whatever takes a name to match against, such as an ACL rule, an intention or a route, asks [`Mistake::in_name`], and
+//! adds only what is particular to its own names.
+
+/// Why a name is not what its author took it for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mistake {
+    /// `${prefix}` or `{{ prefix }}`
+    Placeholder,
+    /// `secret/*`
+    Wildcard,
+    /// A line break, for example.
+    Control,
+    /// `"web "`, also with a space that has no width.
+    Space,
+}
+
+impl Mistake {
+    /// The first mistake in a name.
+    pub fn in_name(name: &str) -> Option<Self> {
+        match name {
+            _ if has_placeholder(name) => Some(Self::Placeholder),
+            _ if name.contains('*') => Some(Self::Wildcard),
+            _ if trim(name) != name => Some(Self::Space),
+            _ if name.contains(char::is_control) => Some(Self::Control),
+            _ => None,
+        }
+    }
+
+    /// The end of a sentence about the name.
+    pub fn reason(self) -> &'static str {
+        match self {
+            Self::Placeholder => "it has a placeholder that nothing has filled in",
+            Self::Wildcard => "* is not a wildcard here",
+            Self::Control => "it has a control character",
+            Self::Space => "it begins or ends with a space",
+        }
+    }
+}
+
+/// Whether a text has a variable of a shell or of a template.
+pub fn has_placeholder(text: &str) -> bool {
+    let has = |(open, close)| text.split_once(open).is_some_and(|(_, rest): (_, &str)| rest.contains(close));
+    [("${", "}"), ("{{", "}}")].into_iter().any(has)
+}
+
+/// A name without the characters at its ends that nobody can see.
+pub fn trim(name: &str) -> &str {
+    name.trim_matches(|it: char| it.is_whitespace() || matches!(it, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}'))
+}
+
+/// Whether a datacenter can have this name.
+pub fn is_datacenter_name(name: &str) -> bool {
+    !name.is_empty()
+        && name.bytes().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || matches!(it, b'-' | b'_'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn mistakes_are_found_and_unusual_names_pass() {
+        for (name, mistake) in [
+            ("app/${env}/", Some(Mistake::Placeholder)),
+            ("{{ team }}-db", Some(Mistake::Placeholder)),
+            ("web-*", Some(Mistake::Wildcard)),
+            ("\u{200b}vault/", Some(Mistake::Space)),
+            ("web\n", Some(Mistake::Space)),
+            ("a\tb", Some(Mistake::Control)),
+            ("my app/$price/{id}", None),
+            ("", None),
+        ] {
+            assert_eq!(Mistake::in_name(name), mistake, "{name:?}");
+        }
+    }
+}
