@@ -67,6 +67,7 @@ pub struct CheckDefinition {
     /// How often it runs.
     #[serde(deserialize_with = "duration", serialize_with = "duration_text", skip_serializing_if = "is_zero")]
     #[cfg_attr(feature = "schema", schemars(with = "crate::schema::Duration"))]
+    #[serde(alias = "IntervalDuration")]
     pub interval: GoDuration,
     /// How many bytes of output are kept.
     #[serde(skip_serializing_if = "is_zero")]
@@ -74,10 +75,12 @@ pub struct CheckDefinition {
     /// How long it may take.
     #[serde(deserialize_with = "duration", serialize_with = "duration_text", skip_serializing_if = "is_zero")]
     #[cfg_attr(feature = "schema", schemars(with = "crate::schema::Duration"))]
+    #[serde(alias = "TimeoutDuration")]
     pub timeout: GoDuration,
     /// How long the instance may be critical before it is deregistered.
     #[serde(deserialize_with = "duration", serialize_with = "duration_text", skip_serializing_if = "is_zero")]
     #[cfg_attr(feature = "schema", schemars(with = "crate::schema::Duration"))]
+    #[serde(alias = "DeregisterCriticalServiceAfterDuration")]
     pub deregister_critical_service_after: GoDuration,
     /// The URL to ask.
     #[serde(rename = "HTTP", skip_serializing_if = "String::is_empty")]

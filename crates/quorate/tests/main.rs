@@ -36,6 +36,7 @@ mod stalled_log;
 mod start;
 mod stopping;
 mod tls;
+mod updates;
 mod watches;
 #[cfg(not(feature = "consul"))]
 mod without_consul;

@@ -38,6 +38,7 @@ fn a_key_changes_only_as_the_line_says() {
         ("kv delete -http-addr= a/b", "-http-addr is empty"),
         (r#"kv import [{"key":"c","value":""},{"key":"a/b","valeu":"YQ=="}]"#, r#"did you mean "value"?"#),
         (r#"kv import [{"key":"a/b"}]"#, "missing field `value`"),
+        (r#"kv import [{"key":"a/b","value":""},{"key":"a/b","value":"YQ=="}]"#, "two different values"),
         ("lock '' true", "the prefix is empty"),
     ] {
         assert_refused(&agent, line, reason);

@@ -151,6 +151,9 @@ fn what_clients_add_to_a_list_or_a_removal_counts() {
     assert_eq!(get("catalog/services?tag=a+%22b%22"), json!({"web": ["a \"b\""]}));
     assert_eq!(get("catalog/services?tag=c&filter=Node==n+or+Node==m"), json!({}));
     assert_eq!(check_ids("health/checks/web?passing=true"), json!(["up"]));
+    assert_eq!(check_ids("health/checks/web?tag=c"), json!([]));
+    assert_eq!(get("catalog/service/web?passing"), json!([]));
+    assert_eq!(get("catalog/service/consul?passing"), get("catalog/service/consul"));
     assert_eq!(check_ids("health/node/n?passing&filter=CheckID!=up"), json!(["disk"]));
     put("catalog/deregister", json!({"Node": "n", "ServiceID": "web", "CheckID": "disk"}));
     assert_eq!(check_ids("health/node/n"), json!([]));

@@ -49,7 +49,7 @@ WOULD_BE_DROPPED = re.compile(
     rb"|^The (Token in the )?body is|^The ID of a new|^Query ID in URL|^A clone takes only|^node-meta has two"
     rb'|^Invalid check status "|^Unknown check state|^Unknown setting|json: there is more text|is given twice, with different'
     rb'|json: unknown field "PeerName"|json: unknown field .*; did you mean|of type time\.Duration$'
-    rb"|^Invalid service (port|kind) |^LockDelay must not be negative|missing field `Token`"
+    rb"|^Invalid service (port|kind) |^LockDelay must not be negative|missing field `Token`|^An update replaces the"
 )
 
 

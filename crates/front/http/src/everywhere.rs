@@ -92,7 +92,7 @@ fn render(server: &Shared, answers: &[(&str, Cow<'_, Answer>)], form: Form, meta
     let all = || answers.iter().map(|(name, answer)| (*name, &**answer));
     match form {
         Form::Nodes | Form::Instances | Form::Health | Form::Checks => {
-            Encoded::json(encode::list(all().flat_map(entries), pretty))
+            Encoded::json(encode::list(all().flat_map(|(name, answer)| entries(form, name, answer)), pretty))
         }
         Form::Services => {
             let mut joined = BTreeMap::<_, BTreeSet<_>>::new();
@@ -135,11 +135,18 @@ enum Entry<N, I, H, C, D> {
     },
 }
 
-fn entries<'a>((datacenter, answer): (&'a str, &'a Answer)) -> impl Iterator<Item = impl serde::Serialize> + Clone {
+fn entries<'a>(
+    form: Form,
+    datacenter: &'a str,
+    answer: &'a Answer,
+) -> impl Iterator<Item = impl serde::Serialize> + Clone {
     (0..).map_while(move |place: usize| match answer {
         Answer::Nodes(all) => Some(Entry::Node(views::node(all.get(place)?, datacenter))),
         Answer::Instances(all) => {
             all.get(place).map(|(node, service)| Entry::Instance(views::catalog_service(node, service, datacenter)))
+        }
+        Answer::Health(all) if form == Form::Instances => {
+            all.get(place).map(|it| Entry::Instance(views::catalog_service(&it.node, &it.service, datacenter)))
         }
         Answer::Health(all) => Some(Entry::Health(views::health_entry(all.get(place)?, datacenter))),
         Answer::Checks(all) => Some(Entry::Check { check: views::check(all.get(place)?), datacenter }),

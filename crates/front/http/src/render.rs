@@ -245,6 +245,10 @@ impl Form {
             (_, Answer::Checks(checks)) => {
                 Encoded::json(encode::list(checks.iter().map(|check| views::check(check)), pretty))
             }
+            (Self::Instances, Answer::Health(instances)) => {
+                let views = instances.iter().map(|it| views::catalog_service(&it.node, &it.service, datacenter));
+                Encoded::json(encode::list(views, pretty))
+            }
             (_, Answer::Health(instances)) => {
                 let entries = instances.iter().map(|instance| views::health_entry(instance, datacenter));
                 Encoded::json(encode::list(entries, pretty))

@@ -49,6 +49,7 @@ mod pool;
 mod query;
 mod raft;
 mod registration;
+mod replacement;
 mod service_ca;
 mod session;
 mod snapshot;

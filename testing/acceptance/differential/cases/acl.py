@@ -67,7 +67,7 @@ def a_policy_from_creation_to_deletion(both):
     with at_the_server(both) as server:
         id = server.put("/v1/acl/policy", {"Name": "Site"}).take("ID")
         full = {"Description": "<é>", "Rules": '{"key": {"a": {"policy": "list"}}}', "Datacenters": ["dc2", "dc1"]}
-        for body in (full, {"ID": id, "rules": READS_KEYS, "Datacenters": [], "Hash": "eA==", "CreateIndex": 1}, {}):
+        for body in (full, {"ID": id, "rules": READS_KEYS, "Datacenters": [], "Hash": "eA==", "CreateIndex": 1}, {}, {"Rules": ""}):
             server.put(f"/v1/acl/policy/{id}", {"Name": "Site_2", **body})
             for path in (f"policy/{id}", "policy/name/Site_2", "policy/name/site_2?stale", "policies?consistent"):
                 server.get(f"/v1/acl/{path}")
@@ -116,7 +116,7 @@ def a_role_from_creation_to_deletion(both):
             server.put(f"/v1/acl/role/{id}", {"Name": "Team-2", **body})
             for path in (f"role/{id}", "role/name/team-2", "roles", f"roles?policy={reader}", f"roles?policy={NOBODY}"):
                 server.get(f"/v1/acl/{path}")
-        server.put(f"/v1/acl/policy/{reader}", {"Name": "renamed"})
+        server.put(f"/v1/acl/policy/{reader}", {"Name": "renamed", "Rules": ""})
         server.get(f"/v1/acl/role/{id}")
         server.delete(f"/v1/acl/policy/{reader}")
         server.get(f"/v1/acl/role/{id}")
@@ -156,7 +156,7 @@ def a_token_from_creation_to_deletion(both):
                 server.get("/v1/acl/token/self")
         for body in ({}, {"Description": "copy"}, {"Local": True, "Policies": []}, None):
             server.put(f"/v1/acl/token/{id}/clone", body)
-        server.put(f"/v1/acl/role/{role}", {"Name": "renamed"})
+        server.put(f"/v1/acl/role/{role}", {"Name": "renamed", "Policies": []})
         server.get(f"/v1/acl/token/{id}")
         server.delete(f"/v1/acl/role/{role}")
         server.delete(f"/v1/acl/policy/{reader}")

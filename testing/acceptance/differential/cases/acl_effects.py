@@ -67,7 +67,7 @@ def a_waiting_token_loses_its_rights(both):
             lose_rights(agent, ids.secret, "PUT", f"/v1/acl/token/{ids.accessor}", {})
             id = policy(server, READ_ONLY)
             ids = token(server, Policies=[{"ID": id}])
-            lose_rights(agent, ids.secret, "PUT", f"/v1/acl/policy/{id}", {"Name": f"emptied-{number}"})
+            lose_rights(agent, ids.secret, "PUT", f"/v1/acl/policy/{id}", {"Name": f"emptied-{number}", "Rules": ""})
             role = {"Name": "team", "Policies": [{"ID": policy(server, READ_ONLY)}]}
             id = server.put("/v1/acl/role", role).take("ID")
             lose_rights(agent, token(server, Roles=[{"ID": id}]).secret, "DELETE", f"/v1/acl/role/{id}")

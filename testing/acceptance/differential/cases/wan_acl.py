@@ -106,8 +106,12 @@ def writes_through_a_secondary(both: Both) -> None:
             made = token(agent, Policies=[{"ID": rules}])
             await_replication(at, made)
             agent.put(f"/v1/acl/token/{made.accessor}/clone", {"Description": "clone"})
-            for route in (f"token/{made.accessor}", f"role/{role}", f"policy/{rules}"):
-                agent.put(f"/v1/acl/{route}", {"Description": "changed"} | ({} if "token" in route else {"Name": name}))
+            for route, rest in [
+                (f"token/{made.accessor}", {"Policies": []}),
+                (f"role/{role}", {"Name": name}),
+                (f"policy/{rules}", {"Name": name, "Rules": ""}),
+            ]:
+                agent.put(f"/v1/acl/{route}", {"Description": "changed"} | rest)
                 at["s1"].get(f"/v1/acl/{route}")
                 agent.delete(f"/v1/acl/{route}")
                 at["s1"].get(f"/v1/acl/{route}")
@@ -135,7 +139,7 @@ def local_tokens(both: Both) -> None:
                 policy(at[name], "")
             at[name].put(f"/v1/acl/token/{local.accessor}/clone", {})
             for is_local in (True, False):
-                at[name].put(f"/v1/acl/token/{local.accessor}", {"Local": is_local, "Description": "changed"})
+                at[name].put(f"/v1/acl/token/{local.accessor}", {"Local": is_local, "Description": "changed", "Policies": []})
             at[name].delete(f"/v1/acl/token/{local.accessor}")
             at[name].get(f"/v1/acl/token/{local.accessor}")
 

@@ -25,6 +25,7 @@ const NARROWING: &[Parameter] = &[
     text("tag", ""),
     Parameter::new("passing", Kind::Flag, ""),
     text("peer", ""),
+    text("as-of", ""),
 ];
 
 /// What only Consul Enterprise has: the parameter, its feature, and whether there is one that is called `default`.
@@ -36,7 +37,8 @@ const ENTERPRISE: [(&str, &str, bool); 4] = [
 ];
 
 /// Names that people type for a parameter, although they are spelt differently.
-const SYNONYMS: [(&str, &str); 2] = [("datacenter", "dc"), ("namespace", "ns")];
+const SYNONYMS: [(&str, &str); 4] =
+    [("datacenter", "dc"), ("namespace", "ns"), ("passingonly", "passing"), ("onlypassing", "passing")];
 
 /// How many parameters a request may have that its route does not declare. Each is searched for a typo.
 const UNDECLARED_MAX: usize = 32;
@@ -251,6 +253,7 @@ mod tests {
             ("cass=5", r#"Unknown query parameter "cass"; did you mean "cas"?"#),
             ("CAS=5", r#"Unknown query parameter "CAS"; did you mean "cas"?"#),
             ("pasing", r#"Unknown query parameter "pasing"; did you mean "passing"?"#),
+            ("only_passing=true", r#"Unknown query parameter "only_passing"; did you mean "passing"?"#),
             ("datacenter=dc2", r#"Unknown query parameter "datacenter"; did you mean "dc"?"#),
             ("recurse=maybe", r#"Invalid value for ?recurse: "maybe" is neither true nor false"#),
             ("stale=maybe", r#"Invalid value for ?stale: "maybe" is neither true nor false"#),

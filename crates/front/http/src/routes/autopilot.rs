@@ -6,13 +6,14 @@ use hyper::StatusCode;
 use quorate_api as api;
 use quorate_base::duration::GoDuration;
 use quorate_protocol::{
-    ClusterHealth, Consistency, Placement, PoolMember, Presence, Query, ServerHealth, calls, unexpected,
+    Answer, ClusterHealth, Consistency, Placement, PoolMember, Presence, Query, ServerHealth, calls, unexpected,
 };
 use quorate_state::{Autopilot, Operation, Response, Stamp};
 use serde::Serialize;
 
 use super::autopilot_zones::{Zone, optimistic_failure_tolerance, read_replicas, zones};
 use super::pool::member_named;
+use super::replacement::{Guarded, Replacement};
 use crate::call::Call;
 use crate::date;
 use crate::go;
@@ -26,7 +27,17 @@ pub(super) async fn get(call: Call) -> Result<Outcome, Refused> {
 }
 
 pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
-    let body: api::AutopilotConfiguration<'static> = call.take_decoded("Error parsing autopilot config").await?;
+    const GUARDED: Guarded = Guarded::Settings(&[
+        &["CleanupDeadServers"],
+        &["LastContactThreshold"],
+        &["MaxTrailingLogs"],
+        &["MinQuorum"],
+        &["ServerStabilizationTime"],
+        &["RedundancyZoneTag"],
+    ]);
+    let shown = |answer: &Answer| serde_json::to_value(views::autopilot(answer.autopilot().ok()?.as_ref()?)).ok();
+    let body = Replacement::take(&mut call, "Error parsing autopilot config").await?;
+    let body: api::AutopilotConfiguration<'static> = body.over(&call, GUARDED, Some(Query::Autopilot), shown).await?;
     if body.last_contact_threshold.0 < 0 || body.server_stabilization_time.0 < 0 {
         return Err(Refused::bad_request("LastContactThreshold and ServerStabilizationTime must not be negative"));
     }

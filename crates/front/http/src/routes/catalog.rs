@@ -1,13 +1,14 @@
 //! Nodes and services: `/v1/catalog/`.
 
 use quorate_api as api;
-use quorate_protocol::{FilterText, Query, Refusal, calls, done};
+use quorate_protocol::{FilterText, HealthQuery, Query, Refusal, calls, done};
 use quorate_state::{Operation, Reach};
 
 use super::narrowing::{self, Instances};
+use super::replacement::Mentioned;
 use super::{Action, registration};
 use crate::ask::Ask;
-use crate::call::Call;
+use crate::call::{Call, DECODE_FAILED, without_namespace};
 use crate::catalog_log::Line;
 use crate::render::Form;
 use crate::reply::{self, Outcome, Refused};
@@ -23,7 +24,7 @@ pub(super) fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
 
 pub(super) fn ask_services(call: &Call) -> Result<Ask, Refused> {
     let options = call.discovery_options()?;
-    let query = Query::Services { meta: narrowing::node_meta(call)?, filter: narrowing::service_filter(call)? };
+    let query = Query::Services { meta: narrowing::node_meta(call)?, filter: narrowing::extended_filter(call)? };
     Ok(Ask { query, options, form: Form::Services })
 }
 
@@ -35,6 +36,13 @@ fn ask_service(call: &Call, reach: Reach) -> Result<Ask, Refused> {
     let filter = narrowing::filter(call);
     let query = if narrowing::instances(call) == Instances::Unserved {
         Query::nothing(FilterText::default())
+    } else if call.parameters.has("passing") {
+        if !call.parameters.first_bytes("filter").is_empty() {
+            return Err(Refused::bad_request(
+                "This route takes either passing or filter; /v1/health/service takes both",
+            ));
+        }
+        Query::health(reach, HealthQuery { service, tags, only_passing: true, is_imported: false, meta, filter })
     } else if reach == Reach::Mesh {
         Query::MeshInstances { service, tags, meta, filter }
     } else {
@@ -77,8 +85,23 @@ pub(super) async fn register(mut call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Ready(call.json(&true)))
 }
 
+/// Go's client sends both ids empty to remove a node. Only one of them empty is a variable that was not set.
+fn deregistration(body: &[u8]) -> Result<api::Deregistration, Refused> {
+    let sent: api::Deregistration = without_namespace(body, DECODE_FAILED)?;
+    if sent.service_id.is_empty() && sent.check_id.is_empty() {
+        let mentioned = Mentioned::in_body(body);
+        if mentioned.has("ServiceID") != mentioned.has("CheckID") {
+            return Err(Refused::bad_request(
+                "The ServiceID or CheckID is empty; to remove the whole node, leave it out",
+            ));
+        }
+    }
+    Ok(sent)
+}
+
 pub(super) async fn deregister(mut call: Call) -> Result<Outcome, Refused> {
-    let body: api::Deregistration = registration::decode(&mut call, Ok).await?;
+    let body = call.take_json_body().await?;
+    let body = call.server.decode(body, deregistration).await?;
     let api::Deregistration { datacenter, node, service_id, check_id, token, .. } = body;
     let datacenter = call.datacenter_with_body(&datacenter, &token)?;
     let both = quorate_state::Deregistration { node, service_id, check_id };

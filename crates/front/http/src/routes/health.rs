@@ -19,14 +19,18 @@ pub(super) const INGRESS: Action = Action::Ask(|call| ask_service(call, Reach::I
 pub(super) fn ask_node(call: &Call) -> Result<Ask, Refused> {
     let options = call.discovery_options()?;
     let node = call.named("Missing node name")?.into();
-    Ok(Ask { query: Query::NodeChecks { node, filter: narrowing::check_filter(call) }, options, form: Form::Checks })
+    Ok(Ask {
+        query: Query::NodeChecks { node, filter: narrowing::extended_filter(call)? },
+        options,
+        form: Form::Checks,
+    })
 }
 
 pub(super) fn ask_checks(call: &Call) -> Result<Ask, Refused> {
     let options = call.discovery_options()?;
     let service = call.named("Missing service name")?.into();
     let query =
-        Query::ServiceChecks { service, meta: narrowing::node_meta(call)?, filter: narrowing::check_filter(call) };
+        Query::ServiceChecks { service, meta: narrowing::node_meta(call)?, filter: narrowing::extended_filter(call)? };
     Ok(Ask { query, options, form: Form::Checks })
 }
 

@@ -82,6 +82,10 @@ async fn take_intention(call: &mut Call, ends: Option<(String, String)>) -> Resu
         let decoded = Intention::from_json(body);
         let mut intention = decoded.map_err(|error| Refused::bad_request(format!("{DECODE_FAILED}: {error}")))?;
         if let Some((source, destination)) = ends {
+            let agrees = |in_body: &str, in_query: &str| in_body.is_empty() || in_body.eq_ignore_ascii_case(in_query);
+            if !agrees(&intention.source_name, &source) || !agrees(&intention.destination_name, &destination) {
+                return Err(Refused::bad_request("The source or the destination in URL and payload do not match"));
+            }
             intention = intention.between(&source, &destination);
         }
         intention.check_values().map_err(|error| Refused::bad_request(error.to_string()))?;

@@ -27,20 +27,12 @@ pub(super) fn filter(call: &Call) -> FilterText {
     FilterText::new(call.parameters.first_bytes("filter"))
 }
 
-/// The filter of a list of checks, with `passing`.
-pub(super) fn check_filter(call: &Call) -> FilterText {
-    filter_and(call, call.parameters.has("passing").then(|| r#"Status == "passing""#.to_owned()))
-}
-
-/// The filter of the list of services, with each `tag`.
-pub(super) fn service_filter(call: &Call) -> Result<FilterText, Refused> {
+/// The filter of a list of checks or of service names, with `passing` and each `tag` if the route declares them.
+pub(super) fn extended_filter(call: &Call) -> Result<FilterText, Refused> {
     let tags = call.parameters.all("tag").filter(|tag| !tag.is_empty());
-    let conditions = Vec::from_iter(tags.map(|tag| format!("{} in ServiceTags", literal(tag.as_bytes()))));
+    let mut conditions = Vec::from_iter(tags.map(|tag| format!("{} in ServiceTags", literal(tag.as_bytes()))));
     refuse_many("tag", conditions.len(), TAGS_MAX)?;
-    Ok(filter_and(call, conditions))
-}
-
-fn filter_and(call: &Call, conditions: impl IntoIterator<Item = String>) -> FilterText {
+    conditions.extend(call.parameters.has("passing").then(|| r#"Status == "passing""#.to_owned()));
     let mut text = call.parameters.first_bytes("filter").to_vec();
     for (position, condition) in conditions.into_iter().enumerate() {
         if position == 0 && !text.is_empty() {
@@ -51,7 +43,7 @@ fn filter_and(call: &Call, conditions: impl IntoIterator<Item = String>) -> Filt
         }
         text.extend(condition.bytes());
     }
-    FilterText::new(&text)
+    Ok(FilterText::new(&text))
 }
 
 /// All `node-meta=KEY:VALUE`.

@@ -72,7 +72,15 @@ pub(super) const SERVICES: &[Parameter] = &[
     NODE_META,
     filter!("an instance, as `/v1/catalog/service/{service}` lists it"),
 ];
-pub(super) const INSTANCES: &[Parameter] = &[TAG, NODE_META, NEAR, filter!("an element of the answer"), DEFAULTS, PEER];
+pub(super) const INSTANCES: &[Parameter] = &[
+    TAG,
+    NODE_META,
+    NEAR,
+    filter!("an element of the answer"),
+    DEFAULTS,
+    PEER,
+    flag("passing", "Only instances whose checks all pass. Not together with `filter`."),
+];
 pub(super) const NODES: &[Parameter] = &[NODE_META, NEAR, filter!("a node")];
 pub(super) const INSTANCE_FILTER: &[Parameter] = &[filter!("an instance")];
 pub(super) const NODE_SERVICES: &[Parameter] = &[filter!("an instance"), DEFAULTS];
@@ -89,7 +97,7 @@ pub(super) const HEALTH: &[Parameter] = &[
 pub(super) const INGRESS: &[Parameter] = &[PASSING, TAG, NODE_META, NEAR, filter!("an element of the answer"), PEER];
 pub(super) const CHECKS: &[Parameter] = &[NODE_META, NEAR, filter!("a check")];
 const PASSING_CHECKS: Parameter = flag("passing", "Only checks that pass.");
-pub(super) const SERVICE_CHECKS: &[Parameter] = &[PASSING_CHECKS, NODE_META, NEAR, filter!("a check")];
+pub(super) const SERVICE_CHECKS: &[Parameter] = &[PASSING_CHECKS, TAG, NODE_META, NEAR, filter!("a check")];
 pub(super) const NODE_CHECKS: &[Parameter] = &[PASSING_CHECKS, filter!("a check")];
 pub(super) const CHECK_FILTER: &[Parameter] = &[filter!("a check")];
 pub(super) const COORDINATES: &[Parameter] =

@@ -67,6 +67,10 @@ pub(super) fn validate_service(service: &state::Service) -> Result<(), String> {
 
 /// Converts a check. Its stamp has the index that `cas` compares.
 pub(super) fn check(body: api::HealthCheck<'static>) -> Result<state::Check, Refused> {
+    if body.service_id.is_empty() && !body.service_name.is_empty() {
+        let text = "A check with a ServiceName needs the ServiceID; without that, it would count for the whole node";
+        return Err(Refused::bad_request(text));
+    }
     let status = match &*body.status {
         // Old clients still have the status `unknown`, which a new check once had.
         "" | "unknown" => CheckStatus::Critical,

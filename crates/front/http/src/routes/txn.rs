@@ -185,7 +185,7 @@ fn convert(wanted: Vec<api::TxnOperation>, limits: &Limits) -> Result<Txn, Refus
             (operation, writes)
         } else if let Some(node) = wanted.node {
             let writes = node.verb != "get";
-            (validate::node_step(&node.verb, registration::node(node.node)), writes)
+            (validate::node_step(verb_at(&node.verb, node.node.modify_index), registration::node(node.node)), writes)
         } else if let Some(service) = wanted.service {
             let writes = service.verb != "get";
             (service_operation(service), writes)
@@ -201,8 +201,14 @@ fn convert(wanted: Vec<api::TxnOperation>, limits: &Limits) -> Result<Txn, Refus
     Ok(converted)
 }
 
+/// Clients send back the entry that they have read. A `delete` of it must not remove a newer one.
+fn verb_at(verb: &str, modify_index: u64) -> &str {
+    if verb == "delete" && modify_index != 0 { "delete-cas" } else { verb }
+}
+
 fn service_operation(wanted: api::txn::TxnService) -> Result<TxnOperation, InvalidStep> {
-    let verb = validate::catalog_verb("Service", &wanted.verb, wanted.service.modify_index)?;
+    let index = wanted.service.modify_index;
+    let verb = validate::catalog_verb("Service", verb_at(&wanted.verb, index), index)?;
     let service = quorate_mesh::services::from_registration(&wanted.node, wanted.service.into_node_service());
     if matches!(verb, CatalogVerb::Set | CatalogVerb::Cas(_)) {
         registration::check_kind_and_ports(&service).map_err(InvalidStep::Incomplete)?;
@@ -212,10 +218,11 @@ fn service_operation(wanted: api::txn::TxnService) -> Result<TxnOperation, Inval
 }
 
 fn check_operation(wanted: api::TxnCheck) -> Result<Result<TxnOperation, InvalidStep>, Refused> {
-    let verb = validate::catalog_verb("Check", &wanted.verb, wanted.check.modify_index);
+    let index = wanted.check.modify_index;
+    let verb = validate::catalog_verb("Check", verb_at(&wanted.verb, index), index);
     // Unlike a registration, a transaction does not derive the type of a check from its definition.
     let check = wanted.check.into_check().map_err(|error| Refused::internal(error.to_string()))?;
-    let service_name = if check.service_id.is_empty() { String::new() } else { check.service_name.to_string() };
+    let service_name = check.service_name.to_string();
     let check = Check { service_name, ..registration::check(check)? };
     Ok(verb.map(|verb| TxnOperation::Check(verb, Box::new(check))))
 }

@@ -188,8 +188,9 @@ fn resolve(
     }
     let tls = tls(&flags.tls, &environment)?;
     let mut token = given(flags.token.as_ref(), "CONSUL_HTTP_TOKEN").unwrap_or_default();
-    // Only here does an empty flag switch the variable off.
-    let token_file = flags.token_file.clone().or_else(|| given(None, "CONSUL_HTTP_TOKEN_FILE"));
+    // A token that was typed comes before the environment's. An empty -token-file switches the variable off too.
+    let is_typed = flags.token.as_ref().is_some_and(|token| !token.is_empty());
+    let token_file = flags.token_file.clone().or_else(|| given(None, "CONSUL_HTTP_TOKEN_FILE").filter(|_| !is_typed));
     if let Some(path) = token_file.filter(|path| !path.is_empty()) {
         let content = input::read(&path);
         let content = content.map_err(|error| format!("Error loading token file: open {path}: {error}"))?;

@@ -3,6 +3,7 @@
 //! The format is Consul's, so that each can import what the other exports. Keys are taken literally, while Consul's
 //! import cleans them like paths and turns `a//b` into `a/b`.
 
+use std::collections::HashMap;
 use std::fs::File;
 use std::io::IsTerminal as _;
 use std::path::Path;
@@ -180,6 +181,12 @@ fn from_json(json: &[u8]) -> Result<Vec<TxnKv>, Failure> {
     // The decoder turns half of a surrogate pair into U+FFFD. Python writes bytes that are not UTF-8 that way.
     if entries.iter().flatten().any(|entry| entry.key.contains(char::REPLACEMENT_CHARACTER)) {
         quorate_json::value(json).map_err(Failure::of(failed))?;
+    }
+    let mut by_key = HashMap::new();
+    for Imported { key, flags, value, .. } in entries.iter().flatten() {
+        if by_key.insert(key, (flags, value)).is_some_and(|earlier| earlier != (flags, value)) {
+            return Err(Failure::new(format!("Error! The key {key} has two different values; nothing was imported")));
+        }
     }
     let decode = |entry: Imported| {
         require(&entry.key, "Error! An entry has no key; nothing was imported")?;

@@ -3,15 +3,22 @@
 //! The handlers that change an entry also create one. The path of a new entry ends before the id.
 
 use quorate_api::acl as api;
-use quorate_protocol::{Access, AclRequest, Refusal, Resource, calls};
+use quorate_protocol::{Access, AclQuery, AclRequest, Answer, Query, Refusal, Resource, calls};
 use quorate_state::{AclEntry, AclId, parse_id};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use super::read::id;
 use crate::acl;
 use crate::call::{Call, DECODE_FAILED};
 use crate::labelled::{Named, Naming};
 use crate::reply::{Outcome, Refused};
+use crate::routes::replacement::{Guarded, Replacement};
 use crate::routes::{Action, HandlerFuture};
+
+/// What a token or a role may do. Clients replace policies with roles by sending only those.
+const GRANTS: Guarded =
+    Guarded::Settings(&[&["Policies", "Roles", "ServiceIdentities", "NodeIdentities", "TemplatedPolicies"]]);
 
 pub(crate) const DELETE_TOKEN: Action = Action::Do(|call| {
     const INVALID: &str = "Accessor ID is missing or an invalid UUID";
@@ -64,6 +71,18 @@ fn creates(call: &Call) -> bool {
     call.rest().is_empty() && !call.head.uri.path().ends_with('/')
 }
 
+/// Reads the body. If the path names a stored entry, the body must not erase that entry's `guarded` fields.
+async fn take<T: DeserializeOwned + Serialize + Send + 'static>(
+    call: &mut Call,
+    failed: &'static str,
+    guarded: Guarded,
+    id: fn(&str) -> Option<AclId>,
+) -> Result<T, Refused> {
+    let query = id(&call.rest_text()).map(|id| Query::Acl(AclQuery::Entry(id)));
+    let shown = |answer: &Answer| answer.acl().ok()?.first().map(acl::whole);
+    Replacement::take(call, failed).await?.over(call, guarded, query, shown).await
+}
+
 /// Takes the id from the path. The body may repeat it.
 fn take_id(call: &Call, in_body: &mut String, what: &str) -> Result<(), Refused> {
     let in_path = call.rest_text().into_owned();
@@ -75,7 +94,9 @@ fn take_id(call: &Call, in_body: &mut String, what: &str) -> Result<(), Refused>
 }
 
 pub(crate) async fn token(mut call: Call) -> Result<Outcome, Refused> {
-    let Named::<api::Token> { name, token: mut sent } = call.take_without_namespace("Token decoding failed").await?;
+    let accessor = |text: &str| parse_id(text).map(AclId::Token);
+    let Named::<api::Token> { name, token: mut sent } =
+        take(&mut call, "Token decoding failed", GRANTS, accessor).await?;
     if let Some(original) = call.rest_text().strip_suffix("/clone") {
         if !name.is_empty() {
             return Err(Refused::bad_request("A clone has the Name of its original; update the clone to change it"));
@@ -105,7 +126,9 @@ pub(crate) async fn token(mut call: Call) -> Result<Outcome, Refused> {
 }
 
 pub(crate) async fn policy(mut call: Call) -> Result<Outcome, Refused> {
-    let mut sent: api::Policy = call.take_without_namespace("Policy decoding failed").await?;
+    const GUARDED: Guarded = Guarded::Restrictions(&[&["Rules"], &["Datacenters"]]);
+    let id = |text: &str| parse_id(text).map(AclId::Policy);
+    let mut sent: api::Policy = take(&mut call, "Policy decoding failed", GUARDED, id).await?;
     if creates(&call) && !sent.id.is_empty() {
         return Err(Refused::bad_request("Cannot specify the ID when creating a new policy"));
     }
@@ -114,13 +137,16 @@ pub(crate) async fn policy(mut call: Call) -> Result<Outcome, Refused> {
 }
 
 pub(crate) async fn role(mut call: Call) -> Result<Outcome, Refused> {
-    let mut sent: api::Role = call.take_without_namespace("Role decoding failed").await?;
+    let id = |text: &str| parse_id(text).map(AclId::Role);
+    let mut sent: api::Role = take(&mut call, "Role decoding failed", GRANTS, id).await?;
     take_id(&call, &mut sent.id, "Role ID")?;
     write(&call, acl::stored_role(sent).map(AclRequest::Write)).await
 }
 
 pub(crate) async fn auth_method(mut call: Call) -> Result<Outcome, Refused> {
-    let Naming { method: mut sent, format } = call.take_without_namespace("AuthMethod decoding failed").await?;
+    const GUARDED: Guarded = Guarded::Restrictions(&[&["MaxTokenTTL"], &["TokenLocality"]]);
+    let name = |text: &str| (!text.is_empty()).then(|| AclId::AuthMethod(text.to_owned()));
+    let Naming { method: mut sent, format } = take(&mut call, "AuthMethod decoding failed", GUARDED, name).await?;
     if !call.rest().is_empty() {
         take_id(&call, &mut sent.name, "AuthMethod Name")?;
     }
@@ -128,7 +154,9 @@ pub(crate) async fn auth_method(mut call: Call) -> Result<Outcome, Refused> {
 }
 
 pub(crate) async fn binding_rule(mut call: Call) -> Result<Outcome, Refused> {
-    let mut sent: api::BindingRule = call.take_without_namespace("BindingRule decoding failed").await?;
+    const GUARDED: Guarded = Guarded::Restrictions(&[&["Selector"]]);
+    let id = |text: &str| parse_id(text).map(AclId::BindingRule);
+    let mut sent: api::BindingRule = take(&mut call, "BindingRule decoding failed", GUARDED, id).await?;
     take_id(&call, &mut sent.id, "BindingRule ID")?;
     write(&call, acl::stored_binding_rule(sent).map(AclRequest::Write)).await
 }

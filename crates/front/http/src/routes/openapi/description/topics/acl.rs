@@ -13,7 +13,7 @@ Tokens, policies and roles decide who may do what. A policy has [rules](../acl-r
 and a token links to both. [Access control](../../operating/acl.md) shows how to turn ACLs on; until then, these
 routes answer 401.
 
-An update replaces the whole entry, so read it, change it and send it back. Writes go to the primary datacenter,
+An update [replaces the whole entry](../http-api.md#updates), so read it, change it and send it back. Writes go to the primary datacenter,
 except for those of local tokens.";
 
 pub(super) const INVALID: &str = "The entry is invalid, or refers to something that doesn't exist.";

@@ -12,7 +12,7 @@ each sees what the earlier ones wrote. By default, a transaction has at most 128
 
 ## Verbs for keys
 
-| `Verb` | what it does | needs besides `Key` | fails if | result |
+| `Verb` | what it does | takes besides `Key` | fails if | result |
 |---|---|---|---|---|
 | `set` | writes | `Value` | | the key, without its value |
 | `cas` | writes | `Value`, `Index` | `Index` is not the key's `ModifyIndex`; 0 stands for a missing key | the same |
@@ -28,7 +28,7 @@ each sees what the earlier ones wrote. By default, a transaction has at most 128
 | `delete-cas` | deletes | `Index` | the key has a different `ModifyIndex` | none |
 | `delete-tree` | deletes a prefix | | | none |
 
-The verbs that write a value also take `Flags`. An operation with a field that its verb doesn't use is refused.
+The verbs that write a value also take `Flags`, and without `Value` they write an empty one. An operation with a field that its verb doesn't use is refused.
 
 ## Verbs for nodes, instances and checks
 
@@ -37,7 +37,7 @@ The verbs that write a value also take `Flags`. An operation with a field that i
 | `set` | creates or replaces the entry | | the entry |
 | `cas` | the same | the `ModifyIndex` in the request is not the entry's; 0 stands for a missing entry | the entry |
 | `get` | reads it | it is missing | the entry |
-| `delete` | deletes it | | none |
+| `delete` | deletes it | the request has a `ModifyIndex`, and `delete-cas` would fail | none |
 | `delete-cas` | deletes it | it is missing, or has a different `ModifyIndex` than the request | none |";
 
 pub(super) fn topic() -> Topic {
