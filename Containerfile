@@ -2,7 +2,7 @@
 #
 #   docker build -f Containerfile --build-arg QUORATE_REVISION=$(git rev-parse --short=8 HEAD) -t quorate .
 
-ARG RUST=docker.io/library/rust:1.95-slim-bookworm
+ARG RUST=docker.io/library/rust:1.100-slim-bookworm
 ARG BASE=docker.io/library/debian:bookworm-slim
 
 FROM ${RUST} AS build

@@ -1,6 +1,6 @@
 module quorate.dev/bench/load
 
-go 1.26.7
+go 1.27.0
 
 require (
 	go.etcd.io/etcd/api/v3 v3.5.12

@@ -79,6 +79,7 @@ impl<T> Ask<T> {
     }
 
     /// Makes an error name the type of the message, the actor, its kind, its node and the cause.
+    #[expect(clippy::result_large_err, reason = "callers match on it, and the future is larger")]
     pub async fn explained(self) -> Result<T, Explained<AskError>> {
         let target = self.target.clone();
         let began = Instant::now();

@@ -9,8 +9,6 @@
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// The number of mimalloc's option `purge_delay` in its version 3, whose binding has no name for it.
-const PURGE_DELAY: libmimalloc_sys::mi_option_t = 15;
 /// How long freed pages are kept for the next use, in milliseconds: mimalloc's own choice before its version 3.
 const PURGE_DELAY_MS: std::ffi::c_long = 10;
 
@@ -18,7 +16,7 @@ const PURGE_DELAY_MS: std::ffi::c_long = 10;
 pub(crate) fn keep_small() {
     #[allow(unsafe_code, reason = "a setter of a C library; called before there is a second thread, as it asks for")]
     unsafe {
-        libmimalloc_sys::mi_option_set(PURGE_DELAY, PURGE_DELAY_MS);
+        libmimalloc_sys::mi_option_set(libmimalloc_sys::mi_option_purge_delay, PURGE_DELAY_MS);
     }
     // The server still works if the kernel does not support this call.
     let _ = rustix::thread::disable_transparent_huge_pages(true);

@@ -1,10 +1,9 @@
 module quorate.dev/acceptance/go-client
 
-go 1.26.7
+go 1.27.0
 
 require (
-	// The newest that builds with Go 1.26.8: 1.35.0 asks for 1.26.9.
-	github.com/hashicorp/consul/api v1.34.5
+	github.com/hashicorp/consul/api v1.35.0
 	github.com/hashicorp/go-hclog v1.6.3
 )
 

@@ -1,6 +1,6 @@
 module quorate.dev/acceptance/go-sdk
 
-go 1.26.7
+go 1.27.0
 
 // The one that came with Consul 1.13.
 require github.com/hashicorp/consul/sdk v0.11.0

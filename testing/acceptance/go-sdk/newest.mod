@@ -1,9 +1,9 @@
 module quorate.dev/acceptance/go-sdk
 
-go 1.26.7
+go 1.27.0
 
-// The newest that builds with Go 1.26.8: 0.19.0 asks for 1.26.9.
-require github.com/hashicorp/consul/sdk v0.18.2
+// The newest.
+require github.com/hashicorp/consul/sdk v0.19.1
 
 require (
 	github.com/davecgh/go-spew v1.1.2-0.20180830191138-d8f796af33cc // indirect

@@ -1,6 +1,6 @@
 module quorate.dev/acceptance/protoactor
 
-go 1.26.7
+go 1.27.0
 
 require (
 	github.com/asynkron/protoactor-go v0.0.0-20240822202345-3c0e61ca19c9

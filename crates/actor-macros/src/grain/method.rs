@@ -132,12 +132,12 @@ fn check_name(name: &Ident) -> Result<()> {
 }
 
 fn check_form(syntax: &TraitItemFn) -> Result<()> {
-    let Signature { asyncness, unsafety, abi, generics, .. } = &syntax.sig;
-    let problem = if asyncness.is_none() || unsafety.is_some() || abi.is_some() {
+    let Signature { asyncness, safety, abi, generics, .. } = &syntax.sig;
+    let problem = if asyncness.is_none() || !matches!(safety, syn::Safety::Default) || abi.is_some() {
         "a grain's method must be a plain `async fn`"
     } else if !generics.params.is_empty() || generics.where_clause.is_some() {
         "a grain's method can't be generic: its message has one type"
-    } else if syntax.sig.receiver().is_none_or(|receiver| receiver.reference.is_none()) {
+    } else if syntax.sig.receiver().is_none_or(|receiver| !matches!(receiver.kind, syn::ReceiverKind::Reference(..))) {
         "a grain's method takes `&self` or `&mut self`"
     } else if syntax.default.is_some() {
         "a grain's method has no body in the trait: write it in the `impl`"

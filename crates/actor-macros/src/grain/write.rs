@@ -35,7 +35,7 @@ impl Grain {
             let mut method = method.clone();
             method.sig.asyncness = None;
             method.sig.output = parse_quote!(-> impl ::core::future::Future<Output = #output> + ::core::marker::Send);
-            syntax.items.push(method.into());
+            syntax.items.push(syn::TraitItem::Fn(method));
         }
         for (hook, doc) in [
             (quote!(activated), "Called before the first call, and again on the new state after each restart."),

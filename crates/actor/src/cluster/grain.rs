@@ -172,6 +172,7 @@ impl<T, E> Call<T, E> {
     }
 
     /// Makes the lack of an answer name the grain, its kind, its node and the cause. The method's own result is inside.
+    #[expect(clippy::result_large_err, reason = "callers match on it, and the future is larger")]
     pub async fn explained(self) -> Result<Result<T, E>, Explained<AskError>> {
         self.ask.explained().await
     }

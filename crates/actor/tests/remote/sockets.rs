@@ -88,10 +88,17 @@ async fn a_caller_that_shows_no_certificate_is_refused() {
     let good = start(node().tls(ours.issue("127.0.0.1", &ours))).await;
     let mut roots = rustls::RootCertStore::empty();
     roots.add(ours.0.der().clone()).unwrap();
-    let client = rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    let client = rustls::ClientConfig::builder_with_provider(quorate_tls::Setup::default().provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(roots)
+        .with_no_client_auth();
     let key = PrivateKeyDer::try_from(ours.0.key().serialize_der()).unwrap();
-    let server =
-        rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(vec![ours.0.der().clone()], key);
+    let server = rustls::ServerConfig::builder_with_provider(quorate_tls::Setup::default().provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(vec![ours.0.der().clone()], key);
     let anonymous = start(node().tls(Tls::from_configs(Arc::new(client), Arc::new(server.unwrap())))).await;
     assert_eq!(ping(&echo_on(&anonymous, good.node())).await, Err(SendError::Unreachable.into()));
     assert_eq!(good.statistics().connections, 0);

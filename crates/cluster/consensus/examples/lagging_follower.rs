@@ -140,7 +140,7 @@ async fn write(net: Net, written: Arc<AtomicU64>) {
 
 /// Cuts a follower off for a moment, then moves leadership, again and again.
 async fn disturb(net: Net, ids: Vec<NodeId>) {
-    for round in 0.. {
+    for round in 0..usize::MAX {
         let leader = net.leader().map(|leader| leader.status().borrow().id);
         let follower = ids.iter().copied().filter(|id| Some(*id) != leader).nth(round % 2);
         *net.cut_off.lock().expect("nothing panics") = follower;

@@ -139,6 +139,7 @@ impl Setup {
 
     /// The algorithms, for a configuration with a verifier of its own.
     pub fn provider(&self) -> Arc<CryptoProvider> {
+        #[expect(deprecated, reason = "the provider with post-quantum key exchange is a second crypto library in C")]
         let mut provider = ring::default_provider();
         provider.kx_groups.push(&P521);
         if !self.cipher_suites.is_empty() {

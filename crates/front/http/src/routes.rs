@@ -238,7 +238,7 @@ fn of_named_query(path: &str) -> Option<&'static Route> {
 /// Whether a path is a pattern once a slash is added. Then that route is meant, not a shorter pattern that would match
 /// too.
 fn is_with_slash(path: &str) -> bool {
-    let wanted = || path.bytes().chain([b'/']);
+    let wanted = || path.bytes().chain(*b"/");
     ROUTES.binary_search_by(|route| route.pattern.bytes().cmp(wanted())).is_ok()
 }
 

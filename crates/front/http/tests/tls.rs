@@ -7,7 +7,6 @@ use crate::support::{settings, start};
 use quorate_http::Listener;
 use quorate_http::tls::{Tls, TlsFiles, TlsVersion};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::ring;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -85,7 +84,7 @@ impl ServerCertVerifier for Careless {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        ring::default_provider().signature_verification_algorithms.supported_schemes()
+        quorate_tls::Setup::default().provider().signature_verification_algorithms.supported_schemes()
     }
 }
 
@@ -99,7 +98,7 @@ async fn a_certificate_of_version_1_is_served() {
     let server = running.server.clone();
     tokio::spawn(async move { server.serve(Listener::Tls(listener, tls)).await });
 
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let config = ClientConfig::builder_with_provider(quorate_tls::Setup::default().provider());
     let config = config.with_safe_default_protocol_versions().unwrap();
     let config = config.dangerous().with_custom_certificate_verifier(Arc::new(Careless)).with_no_client_auth();
     let stream = TcpStream::connect(address).await.unwrap();

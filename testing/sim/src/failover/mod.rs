@@ -185,7 +185,7 @@ impl Run {
     /// Ends all faults; that of a dead primary only once it is replaced.
     async fn mend(&mut self, primary: usize, is_dead: bool) -> Result<(), Violation> {
         self.mend_quorate().await?;
-        self.mend_databases(Some(primary).filter(|_| is_dead));
+        self.mend_databases(is_dead.then_some(primary));
         let is_replaced = |run: &Self| {
             run.published().is_some_and(|it| it != primary && run.world.lock().databases.all[it].is_writable)
         };

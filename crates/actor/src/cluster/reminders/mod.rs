@@ -265,7 +265,7 @@ impl Cluster {
 
 /// FNV-1a, which unlike the standard library's hash is the same in every release.
 fn shard_of(kind: &str, identity: &str) -> u32 {
-    let bytes = kind.bytes().chain([b'/']).chain(identity.bytes());
+    let bytes = kind.bytes().chain(*b"/").chain(identity.bytes());
     let hash = bytes.fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
     (hash ^ hash >> 16) % SHARDS
 }

@@ -177,9 +177,8 @@ impl<'a, 'p> Tables<'a, 'p> {
 
     async fn set_snapshot(&mut self, state: &[u8]) -> Result<(), SqlError> {
         self.query(&format!("DELETE FROM {}_snapshots_v1 WHERE stream = ?", self.prefix), &[]).await?;
-        let pieces = state.chunks_exact(PIECE_BYTES);
-        let last = pieces.remainder();
-        for (number, piece) in (0..).zip(pieces.chain([last])) {
+        let (pieces, last) = state.as_chunks::<PIECE_BYTES>();
+        for (number, piece) in (0..).zip(pieces.iter().map(|piece| &piece[..]).chain([last])) {
             self.insert("snapshots", number, &[piece]).await?;
         }
         Ok(())

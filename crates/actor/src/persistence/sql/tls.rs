@@ -126,7 +126,7 @@ impl ServerCertVerifier for Verifier {
                 &webpki_roots::TLS_SERVER_ROOTS.iter().cloned().collect(),
                 intermediates,
                 now,
-                rustls::crypto::ring::default_provider().signature_verification_algorithms.all,
+                quorate_tls::Setup::default().provider().signature_verification_algorithms.all,
             )?,
         }
         if let Some(host) = &self.host {

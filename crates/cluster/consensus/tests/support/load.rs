@@ -87,7 +87,7 @@ impl Load {
 async fn write(net: Net, acknowledged: Arc<Mutex<Acknowledged>>) {
     // The server to ask next: the one that answered, or else the one after it.
     let mut next = 0;
-    for number in 0.. {
+    for number in 0..u64::MAX {
         let servers = net.servers();
         let Some((_, server)) = servers.get(next % servers.len().max(1)) else {
             tokio::time::sleep(Duration::from_millis(1)).await;

@@ -30,7 +30,7 @@ impl Recovery {
         let others = replicas.iter().filter(|it| it.key != key && !self.fenced.contains(it.key));
         let resumes: Vec<_> = others.map(|it| (it.key.clone(), resume(it))).collect();
         let flaw = successor.doubt(Duty::Lead).map(|doubt| format!(", although {doubt}")).unwrap_or_default();
-        self.promoted_with = Some(successor.instance.executed.clone()).filter(|_| successor.instance.has_gtids);
+        self.promoted_with = successor.instance.has_gtids.then(|| successor.instance.executed.clone());
         self.say(round.now_ms, format!("{key} is the successor{flaw}"));
         for (other, resume) in resumes {
             match resume {

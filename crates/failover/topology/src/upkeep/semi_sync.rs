@@ -35,7 +35,7 @@ pub(super) fn keep(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Vec
 
 /// Lets the commits of a new primary wait for a replica, as those of the old one did, once it has such a replica.
 fn restore(cluster: &Cluster, picture: &Picture) -> Option<Task> {
-    let key = Some(&cluster.primary).filter(|_| cluster.awaits_semi_sync)?;
+    let key = cluster.awaits_semi_sync.then_some(&cluster.primary)?;
     let sync = &picture.current(key).filter(|it| !it.semi_sync.is_source_enabled)?.semi_sync;
     let receives =
         |it: &Instance| it.channel().is_some_and(|it| it.receiver != Thread::Stopped && it.receiver_error.is_none());

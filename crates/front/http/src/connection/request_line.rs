@@ -129,8 +129,8 @@ impl RequestLines {
         if line.is_empty() {
             self.position = after_head(self.body);
         } else if let Some(value) = after_name(b"content-length", line) {
-            let length = Some(value)
-                .filter(|_| line.len() < LINE_BYTES_MAX)
+            let length = (line.len() < LINE_BYTES_MAX)
+                .then_some(value)
                 .and_then(|value| value.strip_prefix(b":"))
                 .and_then(|value| std::str::from_utf8(value).ok())
                 .map(|value| value.trim_matches([' ', '\t']))

@@ -74,7 +74,7 @@ fn condition(http: &HttpMatch) -> Result<Value, String> {
     let mut condition = path_matcher(checked(http.path_with_case())?.as_ref());
     let named = |name: &str, test, is_inverted| checked(test).map(|it| named_matcher(name, it.as_ref(), is_inverted));
     let headers = http.headers.iter().map(|it| named(&it.name, it.test(), it.invert));
-    let methods = Some(Test::new(Comparison::Regex, &http.methods.join("|"))).filter(|_| !http.methods.is_empty());
+    let methods = (!http.methods.is_empty()).then(|| Test::new(Comparison::Regex, &http.methods.join("|")));
     let headers = headers.chain(methods.map(|test| named(":method", Some(test), false)));
     condition.fill("headers", headers.collect::<Result<_, _>>()?);
     let parameters = http.query_parameters.iter().map(|it| named(&it.name, it.test(), false));

@@ -107,7 +107,6 @@ fn roots() -> Roots {
 #[cfg(test)]
 mod tests {
     use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
-    use rustls::crypto::ring;
     use rustls::pki_types::pem::PemObject as _;
     use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
     use rustls::sign::{CertifiedKey, Signer, SigningKey, SingleCertAndKey};
@@ -162,7 +161,7 @@ mod tests {
         for ((pem, signer), version) in [(p521, &TLS12), (p521, &TLS13), (rsa, &TLS12), (rsa, &TLS13)] {
             let old = CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
             let key = CertifiedKey::new(vec![old], Arc::new(signer));
-            let server = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+            let server = ServerConfig::builder_with_provider(Setup::default().provider())
                 .with_protocol_versions(&[version])
                 .unwrap()
                 .with_no_client_auth()
@@ -189,7 +188,7 @@ mod tests {
         name: &str,
     ) -> String {
         let key = PrivatePkcs8KeyDer::from(of.1.serialize_der());
-        let provider = Arc::new(ring::default_provider());
+        let provider = Setup::default().provider();
         let server =
             rustls::ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
         let server = server.with_no_client_auth().with_single_cert(vec![of.0.clone()], key.into()).unwrap();

@@ -1,10 +1,10 @@
 //! From a socket to a session: the greeting, TLS, and the proof of the password.
 
+use mysql_common::auth::plugins::{AuthProc, ChallengeResponsePlugin as _, Context};
 use mysql_common::collations::CollationId;
 use mysql_common::constants::CapabilityFlags as Flags;
 use mysql_common::io::ParseBuf;
 use mysql_common::packets::{AuthPlugin, HandshakePacket, HandshakeResponse, SslRequest};
-use mysql_common::scramble::{create_response_for_ed25519, scramble_native, scramble_sha256};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 
@@ -121,9 +121,9 @@ impl Login<'_> {
         const SEND_KEY: u8 = 1;
         let password = self.options.password.as_bytes();
         Ok(match &*self.method {
-            NATIVE => scramble_native(self.short_nonce(), password).map(Vec::from).unwrap_or_default(),
-            CACHING_SHA2 => scramble_sha256(self.short_nonce(), password).map(Vec::from).unwrap_or_default(),
-            ED25519 => create_response_for_ed25519(password, &self.nonce).into(),
+            NATIVE => self.response(AuthProc::MysqlNativePassword(Default::default()), self.short_nonce())?,
+            CACHING_SHA2 => self.response(AuthProc::CachingSha2Password(Default::default()), self.short_nonce())?,
+            ED25519 => self.response(AuthProc::ClientEd25519(Default::default()), &self.nonce)?,
             SHA2 if self.options.tls.is_some() || password.is_empty() => self.password(),
             SHA2 => vec![SEND_KEY],
             CLEARTEXT if self.options.allows_cleartext => self.password(),
@@ -140,6 +140,12 @@ impl Login<'_> {
         })
     }
 
+    fn response(&self, mut plugin: AuthProc, challenge: &[u8]) -> Result<Vec<u8>, SqlError> {
+        let response =
+            plugin.run(self, challenge).map_err(|error| SqlError::permanent(format_args!("login: {error}")))?;
+        Ok(response.data().unwrap_or_default().to_vec())
+    }
+
     fn short_nonce(&self) -> &[u8] {
         self.nonce.get(..NONCE_BYTES).unwrap_or(&self.nonce)
     }
@@ -154,8 +160,32 @@ impl Login<'_> {
 
     fn encrypted_password(&self, key: &[u8]) -> Result<Vec<u8>, SqlError> {
         let masked = self.password().into_iter().zip(self.short_nonce().iter().cycle()).map(|(byte, mask)| byte ^ mask);
-        // It panics on a malformed key, and on a password that is too long for the key.
-        caught(|| mysql_common::crypto::encrypt(&Vec::from_iter(masked), key))
-            .map_err(|_| SqlError::permanent("the password can't be encrypted with the server's key; use TLS"))
+        // Its documentation allows a panic on a malformed key.
+        caught(|| mysql_common::crypto::encrypt(&Vec::from_iter(masked), key).ok())
+            .ok()
+            .flatten()
+            .ok_or_else(|| SqlError::permanent("the password can't be encrypted with the server's key; use TLS"))
+    }
+}
+
+impl Context for &Login<'_> {
+    fn pass(&self) -> &[u8] {
+        self.options.password.as_bytes()
+    }
+
+    fn is_ipc_transport(&self) -> bool {
+        self.options.socket.is_some()
+    }
+
+    fn is_tls_transport(&self) -> bool {
+        self.options.tls.is_some()
+    }
+
+    fn scramble(&self) -> &[u8] {
+        self.short_nonce()
+    }
+
+    fn server_key_pem(&self) -> Option<&[u8]> {
+        None
     }
 }

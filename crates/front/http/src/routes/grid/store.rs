@@ -40,7 +40,7 @@ pub(super) struct Grid {
 
 /// The grids of which the caller may read a key, and the answer that listed them.
 pub(super) async fn names(call: &Call) -> Result<(Vec<String>, Answered), Refused> {
-    let answered = call.read(Query::KeyNames { prefix: Keys::PREFIX.into(), separator: [b'/'].into() }).await?;
+    let answered = call.read(Query::KeyNames { prefix: Keys::PREFIX.into(), separator: (*b"/").into() }).await?;
     let folders = answered.content().names()?;
     bounds::check_grids(folders.len())?;
     let folders = folders.iter().filter_map(|folder| str::from_utf8(folder.as_bytes()).ok());

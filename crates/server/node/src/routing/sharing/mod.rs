@@ -174,7 +174,7 @@ impl SharedQueries {
             // If nothing changed, the server's wait timed out, not the caller's.
             has_new_permissions = answered.has_new_permissions;
             if answered.answer.index != wait.seen || has_new_permissions || is_subscription {
-                break Some(answered).filter(|_| counts(&key, sent, came));
+                break counts(&key, sent, came).then_some(answered);
             }
         };
         let (datacenter, caller, ask) = key;

@@ -88,7 +88,7 @@ impl<'a> Types<'a> {
         let mut names = Vec::from_iter(listed);
         names.extend(Vec::from_iter(fields.keys().map(String::as_str).filter(|name| !names.contains(name))));
         let input = variants.get(1).copied().or(is_sent.then_some(main));
-        let output = Some(main).filter(|_| variants.len() > 1 || !is_sent);
+        let output = (variants.len() > 1 || !is_sent).then_some(main);
         let (explained, others): (Vec<_>, Vec<_>) =
             names.into_iter().partition(|name| fields[*name]["description"].is_string());
         let rows = explained.into_iter().map(|name| {
