@@ -33,10 +33,8 @@ impl Https {
     pub(super) fn new(address: SocketAddr, ca_file: &Path) -> Result<Self> {
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_file(ca_file).with_context(|| format!("reading {}", ca_file.display()))?)?;
-        let mut config = ClientConfig::builder_with_provider(quorate_tls::Setup::default().provider())
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
+        #[expect(deprecated, reason = "ring is the only provider in the workspace")]
+        let mut config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
         config.alpn_protocols = vec![b"h2".to_vec()];
         Ok(Self { address, connector: Arc::new(config).into() })
     }

@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use unicode_properties::{GeneralCategoryGroup, UnicodeGeneralCategory as _};
+
 /// Go's `%q`: the text in double quotes, with unprintable characters escaped.
 pub fn quote(bytes: impl AsRef<[u8]>) -> String {
     quote_with(bytes.as_ref(), "\\\"")
@@ -43,16 +45,12 @@ pub fn push_escaped(quoted: &mut String, character: char, quote_mark: &str) {
     };
 }
 
-/// Whether Go prints the character as it is: letters, marks, numbers, punctuation, symbols and the ASCII space. Those
-/// are the ones that `escape_debug` leaves alone after another character (at the start it also escapes combining
-/// marks).
+/// Whether Go prints the character as it is: letters, marks, numbers, punctuation, symbols and the ASCII space.
 pub fn is_printable(character: char) -> bool {
     match character {
         ' '..='~' => true,
         _ => {
-            let mut buffer = [b'a', 0, 0, 0, 0];
-            let length = 1 + character.encode_utf8(&mut buffer[1..]).len();
-            std::str::from_utf8(&buffer[..length]).is_ok_and(|pair| pair.escape_debug().nth(1) == Some(character))
+            !matches!(character.general_category_group(), GeneralCategoryGroup::Separator | GeneralCategoryGroup::Other)
         }
     }
 }

@@ -44,7 +44,7 @@ impl Provider {
             url: format!("https://{}", listener.local_addr().unwrap()),
             authority: own.cert.pem(),
             reviewer: service_account_token(&json!("reviewer")),
-            key: rcgen::KeyPair::generate().unwrap(),
+            key: rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
             reviews: Mutex::default(),
         });
         let serving = provider.clone();
