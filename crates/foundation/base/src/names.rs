@@ -1,7 +1,18 @@
-//! Finds names that can never match, because they are compared byte by byte.
+//! How names are compared, and names that can never match.
 //!
 //! Whatever takes a name to match against, such as an ACL rule, an intention or a route, asks [`Mistake::in_name`], and
 //! adds only what is particular to its own names.
+
+use std::borrow::Cow;
+
+/// Folds the name of a node or service, which match regardless of case. Two names are the same if they are equal after this.
+pub fn fold(name: &str) -> Cow<'_, str> {
+    if name.bytes().all(|byte| byte.is_ascii() && !byte.is_ascii_uppercase()) {
+        Cow::Borrowed(name)
+    } else {
+        Cow::Owned(name.to_lowercase())
+    }
+}
 
 /// Why a name is not what its author took it for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,11 @@
 //! Decides what a token may do.
 
+use std::borrow::Cow;
 use std::convert::identity;
 
 use crate::resource::{Access, Level, Resource};
 use crate::rules::Rules;
+use crate::table::{Table, fold};
 
 /// The decision where no rule applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,11 +23,12 @@ impl DefaultPolicy {
     }
 }
 
-/// All the rules of a token. They are merged once, so a decision searches one table however many policies there are,
-/// and allocates nothing.
+/// All the rules of a token. They are merged once, so a decision searches one table however many policies there are.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Authorizer {
     pub(crate) rules: Rules,
+    /// For resources that ignore case and have rules with capitals: those rules, with their names folded.
+    folded: [Option<Table>; Resource::ALL.len()],
     pub(crate) default: DefaultPolicy,
     /// For each resource, whether a rule is about all names. A limit doesn't count, since it grants nothing.
     has_rule_for_all: [bool; Resource::ALL.len()],
@@ -48,7 +51,8 @@ impl Authorizer {
                 *table = table.intersection(as_meant.table(resource), default.granted(resource));
             }
         }
-        Self { rules, default, has_rule_for_all }
+        let folded = Resource::ALL.map(|resource| resource.ignores_case().then(|| rules.table(resource).folded())?);
+        Self { rules, folded, default, has_rule_for_all }
     }
 
     /// Whether the token has this access to a name. The name makes no difference for a resource without names.
@@ -59,13 +63,33 @@ impl Authorizer {
         match (resource, name.as_ref(), access) {
             (Resource::Intention, b"*", Access::Read) => self.allows_any(resource, access),
             (Resource::Intention, b"*", _) => self.allows_all_under(resource, access, ""),
-            (_, name, _) => self.decide(resource, access, self.rules.table(resource).level_of(name)),
+            (_, name, _) => {
+                self.in_any_case(resource, name, |table, name| self.decide(resource, access, table.level_of(name)))
+            }
+        }
+    }
+
+    /// Whether `allows` holds for a name as it is spelled and, if the resource ignores case, with all names folded. So
+    /// a different spelling neither gets around a rule nor gains from one.
+    fn in_any_case(&self, resource: Resource, name: &[u8], allows: impl Fn(&Table, &[u8]) -> bool) -> bool {
+        let table = self.rules.table(resource);
+        if !allows(table, name) {
+            return false;
+        }
+        if !resource.ignores_case() {
+            return true;
+        }
+        match (&self.folded[resource as usize], fold(name)) {
+            (None, Cow::Borrowed(_)) => true,
+            (folded, name) => allows(folded.as_ref().unwrap_or(table), &name),
         }
     }
 
     /// Whether it has this access to every possible name with a prefix, as a recursive delete needs.
     pub fn allows_all_under(&self, resource: Resource, access: Access, prefix: impl AsRef<[u8]>) -> bool {
-        self.decisions_under(resource, access, prefix.as_ref()).all(identity)
+        self.in_any_case(resource, prefix.as_ref(), |table, prefix| {
+            self.decisions_under(table, resource, access, prefix).all(identity)
+        })
     }
 
     /// Whether its rules give this access to every name, whatever the default policy is.
@@ -80,17 +104,19 @@ impl Authorizer {
 
     /// Whether it has this access to at least one possible name with a prefix.
     pub fn allows_any_under(&self, resource: Resource, access: Access, prefix: &[u8]) -> bool {
-        self.decisions_under(resource, access, prefix).any(identity)
+        self.in_any_case(resource, prefix, |table, prefix| {
+            self.decisions_under(table, resource, access, prefix).any(identity)
+        })
     }
 
     /// The decision for names with a prefix, and then that of each more specific rule.
     fn decisions_under<'a>(
         &'a self,
+        table: &'a Table,
         resource: Resource,
         access: Access,
         prefix: &'a [u8],
     ) -> impl Iterator<Item = bool> {
-        let table = self.rules.table(resource);
         let general = self.decide(resource, access, table.level_by_prefix(prefix));
         std::iter::once(general).chain(table.under(prefix).map(move |(_, _, level)| level.allows(access)))
     }

@@ -5,7 +5,9 @@
 //! 1. An exact rule wins, then the rule with the longest prefix, then the default policy.
 //! 2. Among rules for the same name or the same prefix, `deny` beats `write`, which beats `list`, which beats `read`.
 //!    So the order of policies never matters.
-//! 3. Names are compared byte by byte: `web` is not `Web`.
+//! 3. Names are compared byte by byte: a rule for `web` grants nothing on `Web`. But the catalog takes both for one
+//!    service, so where a resource [ignores case](Resource::ignores_case), the rules must also allow it with all names
+//!    folded.
 //!
 //! ```
 //! use quorate_acl::{Access, Authorizer, DefaultPolicy, Resource};

@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::resource::{Access, Level, Resource};
 use crate::rules::Rules;
-use crate::table::Scope;
+use crate::table::{Scope, fold};
 
 /// A rule that is about a name. `Display` writes it as in a policy.
 #[derive(Clone, Debug)]
@@ -17,17 +17,18 @@ pub struct Match {
 }
 
 impl Rules {
-    /// The rules that are about a name. They include those that the resource inherits.
-    pub fn matching(&self, resource: Resource, name: &[u8]) -> Vec<Match> {
+    /// The rules that are about a name. They include those that the resource inherits, and those for a different
+    /// spelling that don't allow this access.
+    pub fn matching(&self, resource: Resource, access: Access, name: &[u8]) -> Vec<Match> {
         let inherited = match resource {
             Resource::Mesh | Resource::Peering => Some(Resource::Operator),
             Resource::Intention => Some(Resource::Service),
             _ => None,
         };
-        let of_resource = |resource| {
-            let rules = self.table(resource).iter().filter(|(scope, own, _)| match scope {
-                Scope::Exact => name == *own,
-                Scope::Prefix => name.starts_with(own),
+        let of_resource = |resource: Resource| {
+            let rules = self.table(resource).iter().filter(move |(scope, own, level)| {
+                let forbids = resource.ignores_case() && !level.allows(access);
+                scope.covers(own, name) || forbids && scope.covers(&fold(own), &fold(name))
             });
             rules.map(move |(scope, name, level)| Match { resource, scope, name: name.into(), level, is_limit: false })
         };
@@ -36,7 +37,7 @@ impl Rules {
 
     /// The limits that stand for a policy's flaws, and that don't allow this access to a name.
     pub fn limiting(&self, resource: Resource, access: Access, name: &[u8]) -> Vec<Match> {
-        let limits = self.limits.iter().flat_map(|limits| limits.matching(resource, name));
+        let limits = self.limits.iter().flat_map(|limits| limits.matching(resource, access, name));
         limits.filter(|limit| !limit.level.allows(access)).map(|limit| Match { is_limit: true, ..limit }).collect()
     }
 }

@@ -52,6 +52,11 @@ impl Resource {
     pub fn has_names(self) -> bool {
         !matches!(self, Self::Acl | Self::Keyring | Self::Mesh | Self::Operator | Self::Peering)
     }
+
+    /// Whether names that differ only in case stand for the same thing.
+    pub fn ignores_case(self) -> bool {
+        matches!(self, Self::Intention | Self::Node | Self::Query | Self::Service | Self::Session)
+    }
 }
 
 /// What a caller wants to do. Each includes those before it.

@@ -1,5 +1,6 @@
 //! The rules for one resource, and how a name finds its rule.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
 
@@ -12,6 +13,16 @@ pub(crate) enum Scope {
     Exact,
     /// All that begin with it.
     Prefix,
+}
+
+impl Scope {
+    /// Whether a rule for `own` is about `name`.
+    pub(crate) fn covers(self, own: &[u8], name: &[u8]) -> bool {
+        match self {
+            Self::Exact => name == own,
+            Self::Prefix => name.starts_with(own),
+        }
+    }
 }
 
 /// Names are bytes, because keys need not be UTF-8.
@@ -73,6 +84,15 @@ impl Table {
         both
     }
 
+    /// The same rules for [folded](fold) names; `None` if that changes none of them.
+    pub(crate) fn folded(&self) -> Option<Self> {
+        self.iter().any(|(_, name, _)| *fold(name) != *name).then(|| {
+            let mut folded = Self::default();
+            self.iter().for_each(|(scope, name, level)| folded.add(scope, &fold(name), level));
+            folded
+        })
+    }
+
     /// All rules.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Scope, &[u8], Level)> {
         self.under(b"")
@@ -86,5 +106,13 @@ impl Table {
                 .take_while(move |(name, _)| name.starts_with(prefix))
                 .map(move |(name, level)| (scope, &**name, *level))
         })
+    }
+}
+
+/// A name as the catalog compares it.
+pub(crate) fn fold(name: &[u8]) -> Cow<'_, [u8]> {
+    match str::from_utf8(name).map(quorate_base::names::fold) {
+        Ok(Cow::Owned(folded)) => Cow::Owned(folded.into_bytes()),
+        Ok(Cow::Borrowed(_)) | Err(_) => Cow::Borrowed(name),
     }
 }

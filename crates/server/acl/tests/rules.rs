@@ -23,6 +23,24 @@ fn errors_have_a_line_and_a_column() {
     }
 }
 
+/// The catalog takes `DB` for `db`. Consul's rules don't.
+#[test]
+fn a_different_spelling_gets_around_no_rule() {
+    for resource in [Resource::Service, Resource::Node, Resource::Session, Resource::Query] {
+        let rules = r#"KIND_prefix "" { policy = "write" } KIND "db" { policy = "deny" } KIND "Öl" { policy = "read" }
+            KIND_prefix "Team-" { policy = "deny" } KIND "Team-Web" { policy = "write" }"#;
+        let token = token([rules.replace("KIND", resource.word())]);
+        let names = ["db", "DB", "dB", "öl", "ÖL", "team-a", "TEAM-a", "Team-Web", "Db2"];
+        let written = Vec::from_iter(names.into_iter().filter(|name| token.allows(resource, Access::Write, name)));
+        assert_eq!(written, ["Team-Web", "Db2"], "{resource:?}");
+        assert!(token.allows(resource, Access::Read, "öl") && !token.allows(resource, Access::Read, "DB"));
+        assert!(!token.allows_all_under(resource, Access::Write, "D"));
+    }
+    let token = token([r#"service "web" { policy = "write" } key_prefix "" { policy = "read" } key "a" { policy = "deny" }"#]);
+    assert!(!token.allows(Resource::Service, Access::Read, "Web"));
+    assert!(token.allows(Resource::Key, Access::Read, "A"));
+}
+
 #[test]
 fn the_length_is_limited() {
     assert!(parse(&" ".repeat(TEXT_BYTES_MAX)).is_ok());

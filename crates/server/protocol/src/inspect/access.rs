@@ -113,7 +113,7 @@ impl AccessQuery {
     fn matching(&self, policy: &Policy) -> Vec<Arc<Match>> {
         let Ok(parsed) = quorate_acl::parse(&policy.rules) else { return Vec::new() };
         let limits = parsed.rules.limiting(self.resource, self.access, &self.name);
-        parsed.rules.matching(self.resource, &self.name).into_iter().chain(limits).map(Arc::new).collect()
+        parsed.rules.matching(self.resource, self.access, &self.name).into_iter().chain(limits).map(Arc::new).collect()
     }
 
     fn reason(&self, is_allowed: bool, by_precedence: &[Candidate<'_>]) -> String {

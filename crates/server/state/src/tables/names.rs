@@ -1,24 +1,15 @@
 //! Names as the catalog compares them, and compound keys made of names.
 
-use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::sync::Arc;
 
 use equivalent::{Comparable, Equivalent};
+pub use quorate_base::names::fold;
 
 use crate::tables::Table;
 
 /// A folded name, shared by the tables that contain it.
 pub(crate) type Name = Arc<str>;
-
-/// Folds the name of a node or service, which match regardless of case. Two names are the same if they are equal after this.
-pub fn fold(name: &str) -> Cow<'_, str> {
-    if name.bytes().all(|byte| byte.is_ascii() && !byte.is_ascii_uppercase()) {
-        Cow::Borrowed(name)
-    } else {
-        Cow::Owned(name.to_lowercase())
-    }
-}
 
 /// A key made of `N` names, ordered by the first, then by the second and so on.
 ///
