@@ -4,11 +4,11 @@ import re
 import ssl
 
 from applications import Named, connect, echoes, is_open, name_at, name_or_closed, request, serve
-from lib import x509
+from lib import tools, x509
 from lib.checks import same
 from lib.sidecars import until
-from pods import HOST
-from server import IS_CONSUL, free_port
+from pods import HOST, READS
+from server import CONSUL_AGENTS, IS_CONSUL, free_port
 from stage import becomes
 
 UPGRADE = b"GET / HTTP/1.1\r\nHost: %s\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n"
@@ -274,7 +274,13 @@ def a_mesh_gateway_routes_by_name_without_keys(stage):
     servers = [stage.service("depot", "http", instance=f"depot-{it}", Meta={"version": it}) for it in ["v1", "v2"]]
     stage.write("service-resolver", "depot", Subsets={"v2": {"Filter": "Service.Meta.version == v2"}})
     stage.intend("courier", "depot")
-    gateway = stage.gateway("mesh", "bridge", stage.token("bridge"))
+    if not (IS_CONSUL or CONSUL_AGENTS):
+        weak = stage.token_with('service "depot" { policy = "write" } node "outside" { policy = "write" }')
+        impostor = {"Kind": "mesh-gateway", "ID": "impostor", "Port": 1}
+        in_catalog = {"Node": "outside", "Address": HOST, "Service": impostor | {"Service": "depot"}}
+        for path, body in [("agent/service/register", impostor | {"Name": "depot"}), ("catalog/register", in_catalog)]:
+            same(tools.call(stage.agent.http_port, "PUT", path, body, weak), 403)
+    gateway = stage.gateway("mesh", "bridge", stage.token_with(READS + 'service "bridge" { policy = "write" } mesh = "write"'))
     courier, stranger = stage.identity("courier"), stage.identity("stranger")
 
     def dial(sni, tls=courier):

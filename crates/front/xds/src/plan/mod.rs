@@ -31,7 +31,7 @@ use quorate_mesh::model::{
     self, Extension, ExternalDestination, Mesh, MutualTlsMode, ProxyConfig, ProxyMode, ServiceDefaults, View,
 };
 use quorate_mesh::{ConfigQuery, Tree as _, merge_defaults};
-use quorate_state::{INGRESS_GATEWAY, Service, TERMINATING_GATEWAY};
+use quorate_state::{INGRESS_GATEWAY, MESH_GATEWAY, Service, TERMINATING_GATEWAY};
 use serde_json::{Value, json};
 
 pub(crate) use self::endpoints::{Assignment, Endpoints};
@@ -113,7 +113,6 @@ impl Registration {
     }
 }
 
-const MESH_GATEWAY: &str = "mesh-gateway";
 
 /// A sidecar or a gateway, and what all parts of its plan need.
 struct Proxy<'a> {

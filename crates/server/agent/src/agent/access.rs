@@ -5,7 +5,7 @@
 
 use imbl::OrdMap;
 use quorate_protocol::{Access, Resource};
-use quorate_state::fold;
+use quorate_state::{MESH_GATEWAY, fold};
 
 use super::Agent;
 use crate::definition::{CheckDefinition, ServiceDefinition};
@@ -96,6 +96,9 @@ impl Agent {
         self.may_change_service(machine, &definition.service.id)?;
         if let Some(destination) = definition.service.proxy_destination() {
             self.may_write(Resource::Service, &destination)?;
+        }
+        if definition.service.kind == MESH_GATEWAY {
+            self.may_write(Resource::Mesh, "")?;
         }
         definition.checks.iter().try_for_each(|check| self.may_change_check(machine, &check.id))
     }

@@ -13,7 +13,7 @@ use quorate_protocol::{
     Access, AclQuery, ConfigQuery, DefaultPolicy, Need, Permissions, Pull, Query, Refusal, Resource, SummaryQuery,
 };
 use quorate_state::{
-    ANONYMOUS_TOKEN, CatalogVerb, Check, Deregistration, Feed, Key, KeyOperation, KeyVerb, Node, Operation,
+    ANONYMOUS_TOKEN, CatalogVerb, Check, Deregistration, Feed, Key, KeyOperation, KeyVerb, MESH_GATEWAY, Node, Operation,
     PreparedQuery, Registration, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
 };
 use uuid::Uuid;
@@ -323,6 +323,10 @@ impl Needs<'_> {
         self.permissions.require(Resource::Service, Write, &service.name)?;
         if let Some(destination) = service.proxy_destination() {
             self.permissions.require(Resource::Service, Write, destination)?;
+        }
+        // Callers in other datacenters send all their traffic for this one through any such instance.
+        if service.kind == MESH_GATEWAY {
+            self.permissions.require(Resource::Mesh, Write, "")?;
         }
         // As in Consul, the refusal doesn't give away the other service's name.
         let id = if service.id.is_empty() { &service.name } else { &service.id };

@@ -18,7 +18,6 @@ const META_VALUE_BYTES_MAX: usize = 512;
 const META_KEY_RESERVED: &str = "consul-";
 /// Reserved keys that a mesh gateway may have all the same.
 const META_KEYS_OF_MESH_GATEWAYS: [&str; 1] = ["consul-wan-federation"];
-const MESH_GATEWAY: &str = "mesh-gateway";
 
 /// How many bytes a service's tags may take in an answer. Each of its checks repeats them there, so without a limit a
 /// few requests could make answers and snapshots of any size.
@@ -32,7 +31,7 @@ const WEIGHT_MAX: i64 = 65535;
 impl State {
     /// Writes a service of an existing node.
     pub(super) fn put_service(&mut self, mut service: Service, effects: &mut Effects) -> Outcome {
-        let is_allowed = |key: &str| service.kind == MESH_GATEWAY && META_KEYS_OF_MESH_GATEWAYS.contains(&key);
+        let is_allowed = |key: &str| service.kind == crate::MESH_GATEWAY && META_KEYS_OF_MESH_GATEWAYS.contains(&key);
         validate_meta(&service.meta, &is_allowed).map_err(|reason| {
             format!("Invalid Service Meta for node {} and serviceID {}: {reason}", service.node, service.id)
         })?;

@@ -12,6 +12,8 @@ pub const CONFIG_BYTES_MAX: usize = 32 << 20;
 pub const INGRESS_GATEWAY: &str = "ingress-gateway";
 /// The kind of a gateway out of the mesh, as a config entry and as a service.
 pub const TERMINATING_GATEWAY: &str = "terminating-gateway";
+/// The kind of a service that passes connections between datacenters.
+pub const MESH_GATEWAY: &str = "mesh-gateway";
 /// Among a gateway's services, this stands for all.
 pub const ALL_SERVICES: &str = "*";
 
