@@ -3,7 +3,7 @@
 import re
 import ssl
 
-from applications import Named, connect, echoes, is_open, name_at, name_or_closed, request, serve
+from applications import LOOPBACK, Named, connect, echoes, is_open, name_at, name_or_closed, request, serve
 from lib import tools, x509
 from lib.checks import same
 from lib.sidecars import until
@@ -180,6 +180,7 @@ def a_terminating_gateway_enforces_intentions(stage):
 
 def a_terminating_gateway_has_host_names_tls_and_subsets(stage):
     bank, other, own = (certified(stage, it) for it in ["bank.example", "other.example", "gateway.example"])
+    till, local = certified(stage, "till"), certified(stage, "localhost")
     secure, mutual = (serve("http", "bank", tls=serving(bank, it)) for it in [None, own[0]])
     trusting = {"CAFile": bank[0], "SNI": "bank.example"}
     links = {
@@ -188,9 +189,13 @@ def a_terminating_gateway_has_host_names_tls_and_subsets(stage):
         "anonymous": (mutual, trusting),
         "misnamed": (secure, trusting | {"SNI": "other.example"}),
         "untrusted": (secure, trusting | {"CAFile": other[0]}),
+        # Without SNI, the certificate must have the service's name, or the host name that is dialed.
+        "unnamed": (secure, {"CAFile": bank[0]}),
+        "till": (serve("http", "till", tls=serving(till)), {"CAFile": till[0]}),
+        "dialed": (serve("http", "dialed", tls=serving(local)), {"CAFile": local[0]}),
     }
     for name, (port, _) in links.items():
-        stage.external(name, Port=port)
+        stage.external(name, address="localhost" if name == "dialed" else LOOPBACK, Port=port)
     stage.external("hosted", address="localhost")
     for version in ["v1", "v2"]:
         stage.external("legacy", "http", f"legacy-{version}", Meta={"version": version})
@@ -214,6 +219,7 @@ def a_terminating_gateway_has_host_names_tls_and_subsets(stage):
         return found, [bool(statistics.get(f"cluster.{it}")) for it in counters]
 
     expected = dict.fromkeys(names, "closed") | {"secure": "bank", "mutual": "bank", "hosted": "hosted", "legacy": "legacy-v1"}
+    expected |= {"unnamed": stage.by_agent("closed", "bank"), "till": "till", "dialed": "dialed"}
     becomes("the gateway checks who answers", failures, (expected, [True] * 3))
     for version in ["v1", "v2"]:
         stage.write("service-resolver", "legacy", DefaultSubset=version, Subsets=subsets)

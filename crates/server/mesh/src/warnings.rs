@@ -9,7 +9,7 @@ use crate::intentions::http;
 use crate::kinds::Kind;
 use crate::lookup::Lookup;
 use crate::model::{
-    Action, Extension, LinkedService, Mesh, ProxyDefaults, ServiceDefaults, ServiceIntentions, Source,
+    Action, Extension, Mesh, ProxyDefaults, ServiceDefaults, ServiceIntentions, Source,
     TerminatingGateway,
 };
 
@@ -73,18 +73,9 @@ fn of_intentions(entry: &ServiceIntentions) -> Vec<String> {
 }
 
 fn of_origination(gateway: &TerminatingGateway) -> Vec<String> {
-    let having = |applies: fn(&&LinkedService) -> bool| {
-        Vec::from_iter(gateway.services.iter().filter(applies).map(|service| service.name.as_str()))
-    };
-    let plain = listed(
-        "without CAFile, SNI has no effect, and these services get plain text",
-        &having(|it| it.ca_file.is_empty() && !it.sni.is_empty()),
-    );
-    let unnamed = listed(
-        "without SNI, these services may show any certificate that a CA in CAFile has signed",
-        &having(|it| it.sni.is_empty() && !it.ca_file.is_empty()),
-    );
-    plain.into_iter().chain(unnamed).collect()
+    let plain = gateway.services.iter().filter(|service| service.ca_file.is_empty() && !service.sni.is_empty());
+    let names = Vec::from_iter(plain.map(|service| service.name.as_str()));
+    Vec::from_iter(listed("without CAFile, SNI has no effect, and these services get plain text", &names))
 }
 
 fn of_mesh(mesh: &Mesh) -> Vec<String> {

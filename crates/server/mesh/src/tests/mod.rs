@@ -279,6 +279,5 @@ fn tls_to_a_service_behind_a_gateway_that_protects_less_than_it_seems_gets_a_war
     };
     let plain = Cluster::default().store("terminating-gateway", r#"name = "out" services { name = "db" sni = "db" }"#);
     assert!(warnings_of(&plain).ends_with("get plain text: db"));
-    assert!(put(r#"ca_file = "/ca""#).unwrap().ends_with("in CAFile has signed: db"));
     assert_eq!(put(r#"ca_file = "/ca" sni = "db.example""#).unwrap(), "");
 }

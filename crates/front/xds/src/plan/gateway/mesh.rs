@@ -43,7 +43,7 @@ fn add_datacenter(planner: &mut Planner<'_>, proxy: &Proxy<'_>, datacenter: &str
     let name = proxy.suffix_of(datacenter);
     let cluster =
         with(cluster(proxy, &name, &Resolver::default()), [("upstream_connection_options", keepalive(proxy.settings))]);
-    add_cluster(planner, proxy, cluster, Group::gateways(datacenter), &selected);
+    add_cluster(planner, proxy, cluster, Group::gateways(datacenter), &selected, |_| None);
     if let Some(draft) = planner.plan.drafts.get_mut(&(Kind::Cluster, name)) {
         draft.is_provisional |= planner.missing > missing;
     }

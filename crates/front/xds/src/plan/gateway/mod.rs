@@ -133,7 +133,15 @@ fn cluster(proxy: &Proxy<'_>, name: &str, resolver: &Resolver) -> Value {
 }
 
 /// Adds a cluster for a group. If any of the `selected` instances have host names, it goes to those instead.
-fn add_cluster(planner: &mut Planner<'_>, proxy: &Proxy<'_>, cluster: Value, group: Group, selected: &[Selection]) {
+/// `transport` makes the TLS settings for those hosts.
+fn add_cluster(
+    planner: &mut Planner<'_>,
+    proxy: &Proxy<'_>,
+    mut cluster: Value,
+    group: Group,
+    selected: &[Selection],
+    transport: impl FnOnce(&[Host]) -> Option<Value>,
+) {
     let name = cluster.text("name").to_owned();
     let missing = planner.missing;
     let mut hosts = Vec::new();
@@ -142,6 +150,7 @@ fn add_cluster(planner: &mut Planner<'_>, proxy: &Proxy<'_>, cluster: Value, gro
             hosts.extend_from_slice(found);
         }
     }
+    cluster.fill("transport_socket", transport(&hosts).unwrap_or_default());
     let worst = if group.only_passing { CheckStatus::Passing } else { CheckStatus::Warning };
     let cluster = if hosts.is_empty() {
         planner.assign(Assignment::new(&name, vec![group]));

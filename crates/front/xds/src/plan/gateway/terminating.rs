@@ -1,7 +1,7 @@
 //! A terminating gateway. For each service behind it, it does what a sidecar would: it has that service's certificate,
 //! and enforces its intentions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use quorate_mesh::Tree as _;
@@ -96,7 +96,7 @@ impl<'a> Linked<'a> {
         }
         for (name, group) in subsets(planner, proxy, Reach::Direct, self.name, &self.resolver) {
             if let Some(Input::Instances(selection)) = group.instances.clone().filter(|_| is_free(planner, &name)) {
-                add_cluster(planner, proxy, self.cluster(proxy, &name), group, &[selection]);
+                add_cluster(planner, proxy, self.cluster(proxy, &name), group, &[selection], |hosts| self.origination(hosts));
                 names.push(name);
             }
         }
@@ -104,8 +104,9 @@ impl<'a> Linked<'a> {
     }
 
     fn to_address(&self, proxy: &Proxy<'_>, name: &str, address: &str, port: u16) -> Value {
-        let host = Host { name: address.to_owned(), port, status: CheckStatus::Passing };
-        let mut cluster = resolving(proxy, self.cluster(proxy, name), &[host], CheckStatus::Passing);
+        let hosts = [Host { name: address.to_owned(), port, status: CheckStatus::Passing }];
+        let mut cluster = resolving(proxy, self.cluster(proxy, name), &hosts, CheckStatus::Passing);
+        cluster.fill("transport_socket", self.origination(&hosts).unwrap_or_default());
         if address.parse::<IpAddr>().is_ok() {
             cluster.set("type", "STATIC".into());
             cluster.unset("dns_lookup_family");
@@ -116,27 +117,34 @@ impl<'a> Linked<'a> {
 
     fn cluster(&self, proxy: &Proxy<'_>, name: &str) -> Value {
         let cluster = clusters::balanced(cluster(proxy, name, &self.resolver), self.resolver.load_balancer.as_ref());
-        let mut cluster = clusters::speaking(cluster, self.protocol());
-        cluster.fill("transport_socket", self.origination().unwrap_or_default());
-        cluster
+        clusters::speaking(cluster, self.protocol())
     }
 
     /// TLS to the service, if the entry names a CA for it.
-    fn origination(&self) -> Option<Value> {
+    fn origination(&self, hosts: &[Host]) -> Option<Value> {
         let GatewayLink { ca_file, cert_file, key_file, sni, .. } = self.link;
         let file = |path: &str| (!path.is_empty()).then(|| json!({"filename": path}));
         let mut common = json!({"validation_context": {"trusted_ca": file(ca_file)?}});
         if let Some((chain, key)) = file(cert_file).zip(file(key_file)) {
             common["tls_certificates"] = json!([{"certificate_chain": chain, "private_key": key}]);
         }
-        if !sni.is_empty() {
-            common["validation_context"]["match_typed_subject_alt_names"] =
-                json!([{"san_type": "DNS", "matcher": {"exact": sni}}]);
-        }
+        let matchers = self.certified_names(hosts).into_iter().map(|name| {
+            let kind = if name.parse::<IpAddr>().is_ok() { "IP_ADDRESS" } else { "DNS" };
+            json!({"san_type": kind, "matcher": {"exact": name}})
+        });
+        common["validation_context"]["match_typed_subject_alt_names"] = matchers.collect();
         if self.protocol().is_http2() {
             common["alpn_protocols"] = json!(["h2"]);
         }
         Some(tls::upstream(json!({"common_tls_context": common, "sni": sni})))
+    }
+
+    /// The service's certificate must have one of these. Its CA may sign for anybody else, too.
+    fn certified_names<'h>(&'h self, hosts: &'h [Host]) -> BTreeSet<&'h str> {
+        match self.link.sni.as_str() {
+            "" => hosts.iter().map(|host| host.name.as_str()).chain([self.name]).collect(),
+            sni => [sni].into(),
+        }
     }
 
     fn protocol(&self) -> Protocol {
