@@ -3,6 +3,7 @@
 import os
 import random
 import re
+import signal
 from urllib.parse import urlencode
 
 from applications import LOOPBACK, connect, echoes, is_open, name_at, request
@@ -159,6 +160,35 @@ def a_denial_applies_although_the_listener_is_rejected(stage):
     until("it is denied", lambda: not is_open(envoy.port, guest))
 
 
+def an_envoy_without_a_token_admits_nobody(stage):
+    caller = stage.identity("tenant")
+
+    def start(name):
+        stage.intend("tenant", name)
+        token = stage.api("acl/token", {"ServiceIdentities": [{"ServiceName": name}]})
+        envoy = stage.launch(stage.add(name), token["SecretID"])
+        until("it passes", lambda: is_open(envoy.port, caller))
+        return envoy, f"-id={token['AccessorID']}"
+
+    envoy, token = start("flat")
+    with connect(envoy.port, caller) as connection:
+        assert echoes(connection)
+        same(stage.command("acl", "token", "delete", token)[0], 0)
+        until("the open connection is drained", lambda: not echoes(connection))
+    same(is_open(envoy.port, caller), False)
+
+    # This one learns it only when it comes back.
+    envoy, token = start("loft")
+    envoy.process.send_signal(signal.SIGSTOP)
+    try:
+        stage.agent.stop()
+        stage.agent.start()
+        same(stage.command("acl", "token", "delete", token)[0], 0)
+    finally:
+        envoy.process.send_signal(signal.SIGCONT)
+    until("it is closed", lambda: not is_open(envoy.port, caller))
+
+
 def a_name_in_the_wrong_case_is_explained(stage):
     stage.add("shop")
     stage.add("buyer", upstreams=["Shop"])
@@ -178,4 +208,5 @@ TESTS = [
     an_impostor_gets_no_traffic,
     a_denial_applies_although_the_listener_is_rejected,
     a_name_in_the_wrong_case_is_explained,
+    an_envoy_without_a_token_admits_nobody,
 ]

@@ -106,7 +106,7 @@ def tokens_share_queries_and_not_their_fate():
 
         # The server refuses the intentions, although the token may still write its service.
         stage.api(f"acl/policy/{last.policy['ID']}", last.policy | {"Rules": 'service "last" { policy = "write" intentions = "deny" }'})
-        until("it is reported", lambda: "no more changes" in str(stage.status(last.envoy)))
+        until("it is reported", lambda: "listeners are closed" in str(stage.status(last.envoy)))
 
 
 TESTS = [tokens_share_queries_and_not_their_fate]

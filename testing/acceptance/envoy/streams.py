@@ -52,7 +52,7 @@ def a_stream_needs_the_token_of_its_service(stage):
     same([it.name for it in next(responses).resources], ["leaf.safe"])
     same(stage.command("acl", "token", "delete", f"-id={token['AccessorID']}")[0], 0)
     same(ending(responses), StatusCode.UNAUTHENTICATED)
-    same([(it["Current"], "no more changes" in it["Problems"][0]) for it in stage.api("agent/envoys") if it["Service"] == "safe"], [(False, True)])
+    same([(it["Current"], "listeners are closed" in it["Problems"][0]) for it in stage.api("agent/envoys") if it["Service"] == "safe"], [(False, True)])
 
     token = stage.api("acl/token", {"ServiceIdentities": [{"ServiceName": "late"}]})
     responses = call(stage, token["SecretID"], secrets("late-sidecar-proxy", "roots"))

@@ -166,6 +166,20 @@ impl Delta {
         own.retried = own.rejected.keys().copied().collect();
     }
 
+    /// Whether Envoy has said which listeners it has.
+    pub(crate) fn knows_listeners(&self) -> bool {
+        self.kinds[Kind::Listener].is_open
+    }
+
+    /// A last response that removes all listeners, if there are any. It waits for no earlier one.
+    pub(crate) fn remove_listeners(&mut self) -> Option<DeltaResponse> {
+        let removed = Vec::from_iter(std::mem::take(&mut self.kinds[Kind::Listener].sent).into_keys());
+        self.responses += 1;
+        let nonce = self.responses.to_string();
+        let type_url = Kind::Listener.type_url();
+        (!removed.is_empty()).then(|| DeltaResponse { resources: Vec::new(), type_url, nonce, removed })
+    }
+
     pub(crate) fn has(&self, kind: Kind, name: &str) -> bool {
         self.kinds[kind].sent.contains_key(name)
     }

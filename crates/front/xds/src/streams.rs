@@ -13,7 +13,7 @@ use quorate_base::panics::OrAbort as _;
 use quorate_grpc::Code;
 use quorate_node::Handle;
 use quorate_protocol::{Access, Caller, Permissions, Refusal, Resource};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{debug, warn};
 
 use self::feed::Feed;
@@ -34,7 +34,8 @@ const DEFAULTS_TIMEOUT: Duration = Duration::from_secs(5);
 const DEFAULTS_INTERVAL: Duration = Duration::from_millis(20);
 /// The pause before a token is looked up again, while no server answers.
 const TOKEN_RETRY: Duration = Duration::from_secs(1);
-
+/// How long a refused Envoy has to say which listeners it has. One that reconnects does so immediately.
+const CLOSING_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often a rejected listener is sent again. Its port may have been in use.
 const LISTENER_RETRY: Duration = Duration::from_secs(10);
 
@@ -47,7 +48,7 @@ pub(crate) struct Shared {
     pub(crate) encoder: Encoder,
     /// By the number of their call.
     pub(crate) envoys: Mutex<BTreeMap<u64, EnvoyStatus>>,
-    /// Those that have lost their permission, by id. They run on with what they have.
+    /// Those that have lost their permission, by id.
     pub(crate) revoked: Mutex<BTreeMap<String, EnvoyStatus>>,
     pub(crate) programs: Programs,
 }
@@ -121,19 +122,15 @@ fn writes_any_service(permissions: &Permissions) -> Result<(), Refusal> {
 }
 
 async fn envoy(shared: &Shared, call: &mut Call, number: u64) -> Ended {
-    let caller = call.caller.clone();
     let mut envoy = Envoy { shared, call, number, status: EnvoyStatus::default(), delta: Delta::default() };
-    // The service is not known until the proxy is registered, which may be much later.
-    let proxy = Box::pin(while_allowed(shared, &caller, writes_any_service, envoy.introduction())).await?;
-    let Some(service) = proxy.identity() else {
-        let reason = format!("{:?} is neither a sidecar nor an ingress, terminating or mesh gateway", proxy.service.id);
-        return Err(Status::new(Code::Unimplemented, reason));
-    };
-    let token = shared.followed.token(caller);
-    let Err(status) = as_service(shared, &token, &service, envoy.serve(&token, &service, proxy)).await;
-    let was_served = !envoy.status.service.is_empty();
-    if was_served && matches!(status.code, Code::PermissionDenied | Code::Unauthenticated | Code::FailedPrecondition) {
-        envoy.report(&[format!("it gets no more changes, not even to intentions: {}", status.reason)]);
+    let Err(status) = envoy.serve_while_allowed().await;
+    if !matches!(status.code, Code::PermissionDenied | Code::Unauthenticated | Code::FailedPrecondition) {
+        return Err(status);
+    }
+    // The refusal is what counts. If the listeners can't be closed now, Envoy's next attempt closes them.
+    let _ = timeout(CLOSING_TIMEOUT, envoy.close_listeners()).await;
+    if !envoy.status.service.is_empty() {
+        envoy.report(&[format!("its listeners are closed: {}", status.reason)]);
         let status = EnvoyStatus { is_current: false, ..envoy.status.clone() };
         shared.revoked.lock().or_abort().insert(status.id.clone(), status);
         shared.forget_deregistered();
@@ -170,6 +167,33 @@ struct Envoy<'a> {
 }
 
 impl Envoy<'_> {
+    async fn serve_while_allowed(&mut self) -> Ended {
+        let shared = self.shared;
+        let caller = self.call.caller.clone();
+        // The service is not known until the proxy is registered, which may be much later.
+        let proxy = Box::pin(while_allowed(shared, &caller, writes_any_service, self.introduction())).await?;
+        let Some(service) = proxy.identity() else {
+            let id = &proxy.service.id;
+            let reason = format!("{id:?} is neither a sidecar nor an ingress, terminating or mesh gateway");
+            return Err(Status::new(Code::Unimplemented, reason));
+        };
+        let token = shared.followed.token(caller);
+        as_service(shared, &token, &service, self.serve(&token, &service, proxy)).await
+    }
+
+    /// An Envoy that gets no more changes would admit callers who are denied later. Without listeners it admits nobody,
+    /// and fails its health check. This tells it only names that it has sent itself, or had before.
+    async fn close_listeners(&mut self) -> Result<(), Status> {
+        while !self.delta.knows_listeners() {
+            let request = self.call.receive().await?;
+            self.handle(request)?;
+        }
+        match self.delta.remove_listeners() {
+            Some(response) => self.call.send(&response).await,
+            None => Ok(()),
+        }
+    }
+
     fn handle(&mut self, request: DeltaRequest) -> Result<(), Status> {
         Ok(self.delta.handle(kind_of(&request.type_url)?, request)?)
     }

@@ -218,8 +218,7 @@ impl Followed {
     }
 }
 
-/// Only a missing permission takes an answer away. A token that is gone ends its streams instead, and their proxies go on
-/// with what they have.
+/// Only a missing permission takes an answer away. A token that is gone ends its streams instead.
 fn after_failure(old: &Known, may_be_unknown: bool, refusal: &Refusal) -> Known {
     match (refusal, old) {
         (Refusal::Denied(Denial::Other(_)), _) => Known::Refused(refusal.to_string()),
