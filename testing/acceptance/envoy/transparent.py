@@ -2,14 +2,16 @@
 
 import contextlib
 import ipaddress
+import socket
 import ssl
 
-from applications import Named, is_open, name_at, name_or_closed, serve
+from applications import Named, connect, is_open, name_at, name_or_closed, serve
 from gateways import EVERYTHING, certified, serving
 from lib import network
 from lib.checks import same
 from lib.sidecars import until
 from pods import HOST, VIRTUAL_RANGE, Pod
+from server import CONSUL_AGENTS, IS_CONSUL
 from stage import becomes, dump
 
 # No host has this address.
@@ -80,6 +82,32 @@ def other_destinations_pass_unless_the_mesh_forbids_it(stage):
     becomes("everything passes again", answers, ["inside", "outside", "excluded"])
     for envoy in [pod.envoy, server]:
         envoy.is_content()
+
+
+def ipv6_gets_around_no_intention(stage):
+    if IS_CONSUL or CONSUL_AGENTS:
+        return
+    pod = stage.add_pod("dual")
+    network.ip("addr", "add", "fd77::1/64", "dev", "switch", "nodad")
+    pod.host.configure("addr add fd77::2/64 dev eth0 nodad")
+
+    def listener():
+        return socket.create_server(("::", 0), family=socket.AF_INET6)
+
+    def connects(address, to):
+        with contextlib.suppress(ConnectionRefusedError), connect((address, to.getsockname()[1])):
+            return True
+        return False
+
+    with pod.call(listener) as inside, pod.call(listener) as excluded, listener() as outside:
+
+        def ways():
+            outgoing = [pod.call(connects, "fd77::1", outside), pod.call(connects, "::1", inside)]
+            return [connects("fd77::2", inside), connects("fd77::2", excluded), *outgoing]
+
+        same(ways(), [True] * 4)
+        stage.start_pod(pod, f"-exclude-inbound-port={excluded.getsockname()[1]}")
+        same(ways(), [False, True, False, True])
 
 
 def an_instance_can_be_dialed_directly(stage):
@@ -160,6 +188,7 @@ def checks_are_exposed_to_the_agent_only(stage):
 TESTS = [
     intentions_give_a_transparent_proxy_its_upstreams,
     checks_are_exposed_to_the_agent_only,
+    ipv6_gets_around_no_intention,
 ]
 LONG_TESTS = [
     other_destinations_pass_unless_the_mesh_forbids_it,

@@ -1,12 +1,14 @@
 //! `connect redirect-traffic`: sends the TCP traffic of a network namespace through its transparent proxy.
 //!
-//! All rules are applied in one transaction, so a failure changes nothing. A second run replaces the rules of the first,
-//! or Consul's. As with Consul, IPv6 is not redirected.
+//! The proxy takes only IPv4. TCP over IPv6 would get around its intentions, so it is refused.
+//!
+//! The rules for each of the two are applied in one transaction. A second run replaces the rules of the first, or Consul's.
 
 mod rules;
 
 use std::fmt::Display;
 use std::io::Write as _;
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::str::FromStr;
 
@@ -119,8 +121,18 @@ fn port(record: &Value, key: &str) -> Result<Option<u16>, String> {
 }
 
 fn apply(redirection: &Redirection, namespace: Option<&str>) -> Result<(), String> {
+    const KEEP_OTHERS: &[&str] = &["--noflush", "--wait"];
     let saved = execute(namespace, "iptables-save", &["-t", "nat"], "")?;
-    execute(namespace, "iptables-restore", &["--noflush", "--wait"], &redirection.script(&saved)).map(drop)
+    // The file is missing if the kernel has no IPv6.
+    let saved_ipv6 = match Path::new("/proc/net/if_inet6").exists() {
+        true => Some(execute(namespace, "ip6tables-save", &["-t", "filter"], "")?),
+        false => None,
+    };
+    execute(namespace, "iptables-restore", KEEP_OTHERS, &redirection.script(&saved))?;
+    if let Some(saved) = saved_ipv6 {
+        execute(namespace, "ip6tables-restore", KEEP_OTHERS, &redirection.ipv6_script(&saved))?;
+    }
+    Ok(())
 }
 
 /// Runs a program in a network namespace, or else in this one, and returns its output.
@@ -169,6 +181,7 @@ mod tests {
             "-exclude-outbound-port=8000:8099",
             "-exclude-outbound-cidr=10.0.0.0/8",
             "-exclude-outbound-cidr=192.0.2.1",
+            "-exclude-outbound-cidr=fd00::/8",
             "-exclude-uid=root",
             "-consul-dns-ip=10.0.0.53",
         ];
@@ -198,6 +211,35 @@ mod tests {
 COMMIT
 ";
         assert_eq!(script(&more, ""), expected);
+    }
+
+    #[test]
+    fn tcp_over_ipv6_is_refused_unless_it_is_excluded() {
+        let flags = [
+            "-proxy-uid=1234",
+            "-proxy-inbound-port=20000",
+            "-exclude-inbound-port=22",
+            "-exclude-outbound-cidr=10.0.0.0/8",
+            "-exclude-outbound-cidr=fd00::/8",
+        ];
+        let expected = "*filter
+:CONSUL_PROXY_INBOUND - [0:0]
+:CONSUL_PROXY_OUTPUT - [0:0]
+-A CONSUL_PROXY_OUTPUT -m owner --uid-owner 1234 -j RETURN
+-A CONSUL_PROXY_OUTPUT -d ::1/128 -j RETURN
+-A CONSUL_PROXY_OUTPUT -p tcp --syn -j REJECT --reject-with tcp-reset
+-I CONSUL_PROXY_OUTPUT -d fd00::/8 -j RETURN
+-A CONSUL_PROXY_INBOUND -i lo -j RETURN
+-A CONSUL_PROXY_INBOUND -p tcp --dport 20000 -j RETURN
+-A CONSUL_PROXY_INBOUND -p tcp --syn -j REJECT --reject-with tcp-reset
+-I CONSUL_PROXY_INBOUND -p tcp --dport 22 -j RETURN
+-D INPUT -p tcp -j CONSUL_PROXY_INBOUND
+-I INPUT -p tcp -j CONSUL_PROXY_INBOUND
+-I OUTPUT -p tcp -j CONSUL_PROXY_OUTPUT
+COMMIT
+";
+        let saved = "-A INPUT -j ACCEPT\n-A INPUT -p tcp -j CONSUL_PROXY_INBOUND\n";
+        assert_eq!(redirection(&flags).unwrap().ipv6_script(saved), expected);
     }
 
     #[test]
@@ -245,7 +287,7 @@ COMMIT
             "-exclude-inbound-port=70000",
             "-exclude-outbound-port=2:1",
             "-exclude-outbound-cidr=10.0.0.0/33",
-            "-exclude-outbound-cidr=fd00::/8",
+            "-exclude-outbound-cidr=fd00::/129",
             "-consul-dns-ip=localhost",
         ] {
             let (name, value) = flag.split_once('=').unwrap();

@@ -26,7 +26,7 @@ pub(crate) struct RedirectFlags {
     /// Don't redirect outgoing traffic to this port, or to the range FIRST:LAST. May be repeated.
     #[arg(long, value_name = "PORT")]
     pub(crate) exclude_outbound_port: Vec<String>,
-    /// Don't redirect outgoing traffic to this IPv4 address or network. May be repeated.
+    /// Don't redirect outgoing traffic to this address or network. TCP over IPv6 is refused otherwise. May be repeated.
     #[arg(long, value_name = "CIDR")]
     pub(crate) exclude_outbound_cidr: Vec<String>,
     /// Don't redirect the outgoing traffic of this user. May be repeated.

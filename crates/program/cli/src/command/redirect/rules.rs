@@ -4,7 +4,7 @@
 //! nothing that a user or a registration says can add an option or a rule.
 
 use std::fmt;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
 const INBOUND: &str = "CONSUL_PROXY_INBOUND";
@@ -34,8 +34,10 @@ impl Redirection {
         let mut lines = vec!["*nat".to_owned()];
         // This creates a chain, or empties it.
         lines.extend(CHAINS.map(|chain| format!(":{chain} - [0:0]")));
-        lines.extend(self.outbound_rules());
-        lines.extend(self.inbound_rules());
+        lines.push(format!("-A {OUTPUT_REDIRECT} -p tcp -j REDIRECT --to-ports {}", self.outbound_port));
+        lines.extend(self.outbound_rules(Ipv4Addr::LOCALHOST.into(), &format!("-j {OUTPUT_REDIRECT}")));
+        lines.push(format!("-A {INBOUND_REDIRECT} -p tcp -j REDIRECT --to-ports {}", self.inbound_port));
+        lines.extend(self.inbound_rules(&format!("-p tcp -j {INBOUND_REDIRECT}")));
         let (dns_rules, dns_jumps) = self.dns_rules();
         lines.extend(dns_rules);
         let mut jumps = vec![format!("-A PREROUTING -p tcp -j {INBOUND}")];
@@ -51,30 +53,43 @@ impl Redirection {
         lines.join("\n") + "\nCOMMIT\n"
     }
 
-    fn outbound_rules(&self) -> Vec<String> {
+    /// The input for `ip6tables-restore --noflush`. `saved` is the table `filter` as `ip6tables-save` prints it now.
+    pub(super) fn ipv6_script(&self, saved: &str) -> String {
+        // With a reset, a program that knows both addresses of a host goes on to IPv4 without waiting.
+        const REFUSE: &str = "-p tcp --syn -j REJECT --reject-with tcp-reset";
+        let mut lines = vec!["*filter".to_owned()];
+        lines.extend([INBOUND, OUTPUT].map(|chain| format!(":{chain} - [0:0]")));
+        lines.extend(self.outbound_rules(Ipv6Addr::LOCALHOST.into(), REFUSE));
+        lines.push(format!("-A {INBOUND} -i lo -j RETURN"));
+        lines.push(format!("-A {INBOUND} -p tcp --dport {} -j RETURN", self.inbound_port));
+        lines.extend(self.inbound_rules(REFUSE));
+        lines.extend(saved.lines().filter(|rule| is_jump(rule)).map(|rule| rule.replacen("-A", "-D", 1)));
+        // They come first, because an earlier rule might accept the connection.
+        lines.push(format!("-I INPUT -p tcp -j {INBOUND}"));
+        lines.push(format!("-I OUTPUT -p tcp -j {OUTPUT}"));
+        lines.join("\n") + "\nCOMMIT\n"
+    }
+
+    /// Has `action` decide about what is not excluded. The rules are for the IP version of `loopback`.
+    fn outbound_rules(&self, loopback: IpAddr, action: &str) -> Vec<String> {
         let mut rules = vec![
-            format!("-A {OUTPUT_REDIRECT} -p tcp -j REDIRECT --to-ports {}", self.outbound_port),
             format!("-A {OUTPUT} -m owner --uid-owner {} -j RETURN", self.proxy_user),
-            format!("-A {OUTPUT} -d 127.0.0.1/32 -j RETURN"),
-            format!("-A {OUTPUT} -j {OUTPUT_REDIRECT}"),
+            format!("-A {OUTPUT} -d {} -j RETURN", Network::from(loopback)),
+            format!("-A {OUTPUT} {action}"),
         ];
         rules
             .extend(self.excluded_outbound.iter().map(|ports| format!("-I {OUTPUT} -p tcp --dport {ports} -j RETURN")));
-        rules.extend(self.excluded_networks.iter().map(|network| format!("-I {OUTPUT} -d {network} -j RETURN")));
+        let networks = self.excluded_networks.iter().filter(|it| it.address.is_ipv4() == loopback.is_ipv4());
+        rules.extend(networks.map(|network| format!("-I {OUTPUT} -d {network} -j RETURN")));
         rules.extend(
             self.excluded_users.iter().map(|user| format!("-I {OUTPUT} -m owner --uid-owner {user} -j RETURN")),
         );
         rules
     }
 
-    fn inbound_rules(&self) -> Vec<String> {
-        let mut rules = vec![
-            format!("-A {INBOUND_REDIRECT} -p tcp -j REDIRECT --to-ports {}", self.inbound_port),
-            format!("-A {INBOUND} -p tcp -j {INBOUND_REDIRECT}"),
-        ];
-        rules
-            .extend(self.excluded_inbound.iter().map(|ports| format!("-I {INBOUND} -p tcp --dport {ports} -j RETURN")));
-        rules
+    fn inbound_rules(&self, action: &str) -> Vec<String> {
+        let excluded = self.excluded_inbound.iter().map(|ports| format!("-I {INBOUND} -p tcp --dport {ports} -j RETURN"));
+        std::iter::once(format!("-A {INBOUND} {action}")).chain(excluded).collect()
     }
 
     /// The rules of the chain for DNS, and the jumps to it. These are spelled as `iptables-save` prints them.
@@ -97,7 +112,7 @@ impl Redirection {
 
 /// Whether a saved rule leads from one of the kernel's chains into one of ours.
 fn is_jump(rule: &str) -> bool {
-    let is_built_in = rule.starts_with("-A OUTPUT ") || rule.starts_with("-A PREROUTING ");
+    let is_built_in = ["-A INPUT ", "-A OUTPUT ", "-A PREROUTING "].iter().any(|start| rule.starts_with(start));
     is_built_in && rule.rsplit_once(" -j ").is_some_and(|(_, target)| CHAINS.contains(&target))
 }
 
@@ -133,21 +148,29 @@ impl fmt::Display for Ports {
     }
 }
 
-/// An IPv4 network.
+/// A range of IP addresses.
 #[derive(Debug)]
 pub(super) struct Network {
-    address: Ipv4Addr,
+    address: IpAddr,
     prefix: u8,
+}
+
+impl From<IpAddr> for Network {
+    fn from(address: IpAddr) -> Self {
+        Self { address, prefix: if address.is_ipv4() { 32 } else { 128 } }
+    }
 }
 
 impl FromStr for Network {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let (address, prefix) = text.split_once('/').unwrap_or((text, "32"));
-        match (address.parse(), prefix.parse()) {
-            (Ok(address), Ok(prefix @ 0..=32)) => Ok(Self { address, prefix }),
-            _ => Err("it is not an IPv4 address, or a network such as 10.0.0.0/8"),
+        const INVALID: &str = "it is not an IP address, or a network such as 10.0.0.0/8";
+        let (address, prefix) = text.split_once('/').map_or((text, None), |(address, prefix)| (address, Some(prefix)));
+        let host = Self::from(address.parse::<IpAddr>().map_err(|_| INVALID)?);
+        match prefix.map_or(Ok(host.prefix), str::parse) {
+            Ok(prefix) if prefix <= host.prefix => Ok(Self { prefix, ..host }),
+            _ => Err(INVALID),
         }
     }
 }
