@@ -101,12 +101,12 @@ fn a_lock_is_released_after_any_signal() {
     assert_eq!(holder.status.code(), Some(0));
     assert_eq!(text(&holder.stderr), "Error running handler: exit status 7\n");
 
-    // No session is left, and each has a name that shows whose it is.
+    // No session is left, and each has a name that shows its lock, but not the command.
     if quorate_prerequisites::has_program("curl") {
         let listed = "curl -sf http://$CONSUL_HTTP_ADDR/v1/session/list | grep '\"Name\"'";
         let (code, names, said) = agent.outcome(&["lock", "/named/", listed]);
         assert_eq!((code, names.matches("\"Name\"").count()), (Some(0), 1), "{names}{said}");
-        assert!(names.contains("Consul lock for 'curl ") && names.contains("' at 'named'"), "{names}");
+        assert!(names.contains("Consul lock at 'named'") && !names.contains("curl"), "{names}");
     }
 }
 

@@ -36,7 +36,7 @@ pub struct Watch {
     pub token: String,
     /// What is done with each new content.
     pub handler: Handler,
-    /// What messages call it.
+    /// What messages call it: its type and subject. The handler may contain secrets.
     pub name: String,
 }
 
@@ -132,10 +132,8 @@ pub(super) fn of(definition: &Definition) -> Result<Watch, Finding> {
     } else {
         Handler::Script(script(&written).map_err(|problem| definition.finding("args", problem))?)
     };
-    let name = match &handler {
-        Handler::Script(script) => script.name(),
-        Handler::Http { request, .. } => request.url.clone(),
-    };
+    let watched = [&subject.key, &subject.prefix, &subject.service, &subject.service_id, &subject.name];
+    let name = watched.into_iter().filter(|it| !it.is_empty()).fold(subject.kind.clone(), |name, it| name + " " + it);
     Ok(Watch {
         question,
         is_stale: written.stale.unwrap_or(false),

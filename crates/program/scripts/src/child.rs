@@ -42,11 +42,6 @@ impl Script {
     fn line(&self) -> OsString {
         self.words.join(OsStr::new(" "))
     }
-
-    /// The command, for messages.
-    pub fn name(&self) -> String {
-        self.line().to_string_lossy().into_owned()
-    }
 }
 
 /// Waits until a command ends, while its input is written. A process that it left behind may never read all of that.

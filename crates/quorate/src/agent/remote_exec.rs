@@ -114,14 +114,14 @@ impl RemoteExec {
 
 /// The command, and the file with its script, which must stay until it has ended.
 fn command(job: &Job) -> std::io::Result<(Command, Option<Temporary>)> {
+    // The command may contain secrets.
+    info!("remote exec script");
     if !job.args.is_empty() {
-        info!(command = job.args.join(" "), "remote exec script");
         let words = job.args.iter().map(Into::into).collect();
         return Ok((Script::new(words, false).command(Stdio::null()), None));
     }
     let file = job.script.as_ref().map(|script| files::write_script(&script.0)).transpose()?;
     let line = file.as_ref().map_or_else(|| job.command.clone().into(), |file| file.path().as_os_str().to_owned());
-    info!(command = %line.display(), "remote exec script");
     Ok((Script::new(vec![line], true).command(Stdio::null()), file))
 }
 

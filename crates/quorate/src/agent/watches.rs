@@ -76,7 +76,7 @@ impl Watches {
     /// Stops watches. The returned channel closes once they, and any that were already stopping, have ended.
     fn end(&mut self, watches: Vec<Running>) -> watch::Receiver<()> {
         for Running { stop, ended, watch } in watches {
-            info!(handler = watch.name, "watch removed");
+            info!(watch = watch.name, "watch removed");
             drop(stop);
             self.ending.push(ended);
         }
@@ -96,8 +96,8 @@ impl Watches {
     fn start(&mut self, watch: Watch, mut after: watch::Receiver<()>) {
         let client = match self.listener.as_ref().map(|listener| listener.client(&watch)) {
             Some(Ok(client)) => client,
-            Some(Err(error)) => return error!(handler = watch.name, %error, "a watch can't connect to this agent"),
-            None => return warn!(handler = watch.name, "a watch does not run, because this agent does not serve HTTP"),
+            Some(Err(error)) => return error!(watch = watch.name, %error, "a watch can't connect to this agent"),
+            None => return warn!(watch = watch.name, "a watch does not run, because this agent does not serve HTTP"),
         };
         let (stop, mut stopped) = watch::channel(());
         let (ends, ended) = oneshot::channel::<()>();
@@ -112,7 +112,7 @@ impl Watches {
             let _ = after.changed().await;
             loop {
                 let failed = |problem: &str, wait| {
-                    warn!(handler = name, problem, ?wait, "a watch query failed and will be retried");
+                    warn!(watch = name, problem, ?wait, "a watch query failed and will be retried");
                 };
                 let news = tokio::select! {
                     _ = stopped.changed() => return,

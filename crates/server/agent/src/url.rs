@@ -1,7 +1,8 @@
 //! URLs as Go's `net/url` parses them, since definitions were written for it: lenient about paths and queries, strict
-//! about hosts, and with the same errors. References are resolved by RFC 3986.
+//! about hosts, and with similar errors. References are resolved by RFC 3986.
 //!
-//! URLs are shown without their password, since outputs are in the catalog, where everybody can read them.
+//! Outputs are in the catalog, where everybody can read them. So a URL enters one only through [`shown`], and no error
+//! quotes a part of it.
 
 use std::fmt;
 
@@ -128,9 +129,9 @@ impl Url {
         Some(login)
     }
 
-    /// The URL for the `Referer` header of the next request: without user and fragment.
+    /// The URL for the `Referer` header of the next request: a different host may get it.
     pub(crate) fn referrer(&self) -> String {
-        Self { user: None, fragment: None, ..self.clone() }.to_string()
+        shown(&self.to_string())
     }
 }
 
@@ -158,16 +159,12 @@ impl fmt::Display for Url {
     }
 }
 
-/// A text that should be a URL, as it was written but without the password.
+/// A valid URL as it was written, without the parts that carry credentials: user, password, query and fragment.
 pub(crate) fn shown(text: &str) -> String {
-    let hidden = || {
-        let start = text.find("//")? + "//".len();
-        let end = text[start..].find(['/', '?', '#']).map_or(text.len(), |length| start + length);
-        let at = start + text[start..end].rfind('@')?;
-        let colon = start + text[start..at].find(':')?;
-        Some(format!("{}:***{}", &text[..colon], &text[at..]))
-    };
-    hidden().unwrap_or_else(|| text.to_owned())
+    let text = text.split(['?', '#']).next().unwrap_or_default();
+    let Some((scheme, rest)) = text.split_once("//") else { return text.to_owned() };
+    let host_at = rest.split('/').next().and_then(|authority| authority.rfind('@')).map_or(0, |at| at + 1);
+    format!("{scheme}//{}", &rest[host_at..])
 }
 
 /// A URL as it was written, but with a different host and port.
@@ -215,11 +212,11 @@ fn read_host(host: &str) -> Result<String, String> {
     }
     let (name, port) = split_port(host);
     if !port.bytes().skip(1).all(|byte| byte.is_ascii_digit()) || !matches!(port.bytes().next(), None | Some(b':')) {
-        return Err(format!("invalid port {port:?} after host"));
+        return Err("invalid port after host".into());
     }
-    let is_of_host = |c: &char| !c.is_ascii() || c.is_ascii_alphanumeric() || "-_.~!$&'()*+,;=:[]<>\"%".contains(*c);
-    if let Some(wrong) = name.chars().find(|c| !is_of_host(c)) {
-        return Err(format!("invalid character {:?} in host name", wrong.to_string()));
+    let is_of_host = |c: char| !c.is_ascii() || c.is_ascii_alphanumeric() || "-_.~!$&'()*+,;=:[]<>\"%".contains(c);
+    if !name.chars().all(is_of_host) {
+        return Err("invalid character in host name".into());
     }
     refuse_bad_escapes(name)?;
     let name = String::from_utf8(unescaped(name)).map_err(|_| "invalid host name".to_owned())?;
@@ -237,7 +234,7 @@ fn split_port(host: &str) -> (&str, &str) {
 
 fn refuse_bad_escapes(text: &str) -> Result<(), String> {
     match percent::find_broken_escape(text.as_bytes()) {
-        Some(escape) => Err(format!("invalid URL escape {:?}", String::from_utf8_lossy(escape))),
+        Some(_) => Err("invalid URL escape".into()),
         None => Ok(()),
     }
 }
@@ -307,16 +304,16 @@ mod tests {
     }
 
     #[test]
-    fn invalid_urls_get_the_errors_of_go() {
+    fn errors_quote_no_part_of_the_url() {
         for (url, words) in [
-            ("http://h:abc/", "invalid port \":abc\" after host"),
+            ("http://h:abc/", "invalid port after host"),
             ("http://[::1", "missing ']' in host"),
-            ("http://[::1]x/", "invalid port \"x\" after host"),
+            ("http://[::1]x/", "invalid port after host"),
             (" http://h", "first path segment in URL cannot contain colon"),
             (":x", "missing protocol scheme"),
-            ("http://h/%zz", "invalid URL escape \"%zz\""),
-            ("http://h/%a", "invalid URL escape \"%a\""),
-            ("http://a b/", "invalid character \" \" in host name"),
+            ("http://h/%zz", "invalid URL escape"),
+            ("http://h/%a", "invalid URL escape"),
+            ("http://a b/", "invalid character in host name"),
             ("http://u\u{e9}@h/", "net/url: invalid userinfo"),
             ("http://h/\n", "net/url: invalid control character in URL"),
         ] {
@@ -338,12 +335,13 @@ mod tests {
     }
 
     #[test]
-    fn passwords_are_not_shown() {
+    fn credentials_are_not_shown() {
         for (text, masked) in [
-            ("http://u:p@h:1/a@b:c", "http://u:***@h:1/a@b:c"),
-            ("http://u:p@q@h:x", "http://u:***@h:x"),
-            ("http://u@h/", "http://u@h/"),
-            ("http://h/?a:b@c", "http://h/?a:b@c"),
+            ("http://u:p@h:1/a@b:c", "http://h:1/a@b:c"),
+            ("http://u:p@q@h#x", "http://h"),
+            ("http://key@h/", "http://h/"),
+            ("http://h/?a:b@c", "http://h/"),
+            ("/a?to=http://u:p@h", "/a"),
             ("bogus", "bogus"),
         ] {
             assert_eq!(shown(text), masked);

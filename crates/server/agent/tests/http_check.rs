@@ -92,7 +92,8 @@ async fn targets_are_those_that_go_requests() {
     {
         let url = format!("http://{}{path}", server.address);
         let result = run(json!({"HTTP": url, "Timeout": "10s"})).await;
-        assert_eq!((result.status, result.output), (Passing, format!("HTTP GET {url}: 200 OK Output: ok")));
+        let shown = url.split(['?', '#']).next().unwrap();
+        assert_eq!((result.status, result.output), (Passing, format!("HTTP GET {shown}: 200 OK Output: ok")));
     }
 }
 
@@ -225,10 +226,10 @@ async fn secrets_are_sent_only_to_the_host_in_the_definition() {
     let elsewhere: &'static str =
         format!("HTTP/1.1 302 Found\r\nLocation: http://localhost:{}/\r\n\r\n", other.address.port()).leak();
     let server = Server::start(Box::leak(Box::new([("/", elsewhere)]))).await;
-    let url = format!("http://u:p%40@{}", server.address);
+    let url = format!("http://u:p%40@{}#SECRET", server.address);
     let header = json!({"Cookie": ["c=SECRET"], "Www-Authenticate": ["SECRET"], "X": ["kept"]});
     let result = run(json!({"HTTP": url, "Header": header})).await;
-    let shown = format!("http://u:***@{}", server.address);
+    let shown = format!("http://{}", server.address);
     assert_eq!((result.status, result.output), (Passing, format!("HTTP GET {shown}: 200 OK Output: ok")));
     // "u:p@" in base64.
     assert!(server.last_asked().contains("authorization: Basic dTpwQA==\r\n"), "{}", server.last_asked());
@@ -245,16 +246,16 @@ async fn secrets_are_sent_only_to_the_host_in_the_definition() {
 }
 
 #[tokio::test]
-async fn errors_do_not_show_the_password() {
+async fn errors_show_no_credentials() {
     let closed = support::closed_port().await;
     for (definition, output) in [
         (
-            json!({"HTTP": format!("http://u:secret@{closed}/")}),
-            format!("Get \"http://u:***@{closed}/\": dial tcp {closed}: connect: connection refused"),
+            json!({"HTTP": format!("http://u:secret@{closed}/?key=secret")}),
+            format!("Get \"http://{closed}/\": dial tcp {closed}: connect: connection refused"),
         ),
         (
-            json!({"HTTP": "http://u:secret@127.0.0.1:abc/"}),
-            "parse \"http://u:***@127.0.0.1:abc/\": invalid port \":abc\" after host".to_owned(),
+            json!({"HTTP": "http://u:sec/ret@127.0.0.1/"}),
+            "the URL is not valid: invalid port after host".to_owned(),
         ),
         (
             json!({"HTTP": "http://127.0.0.1:99999/"}),

@@ -107,7 +107,8 @@ impl Job {
 
     async fn session(&self) -> Result<String, Failure> {
         let name = match self.flags.name.as_str() {
-            "" => format!("Consul lock for '{}' at '{}'", self.script.name(), self.prefix),
+            // Anybody who may read sessions sees this, and the command may contain secrets.
+            "" => format!("Consul lock at '{}'", self.prefix),
             name => name.to_owned(),
         };
         let session = SessionCreate { name, ttl: ttl(), ..SessionCreate::default() };

@@ -48,8 +48,8 @@ impl Runner {
         };
         let output = tail.summary();
         match outcome {
-            Ok(()) => debug!(handler = name, output, "a watch's handler ran"),
-            Err(error) => error!(handler = name, error, output, "a watch's handler failed"),
+            Ok(()) => debug!(watch = name, output, "a watch's handler ran"),
+            Err(error) => error!(watch = name, error, output, "a watch's handler failed"),
         }
     }
 

@@ -37,7 +37,8 @@ const TIMED_OUT: &str = "context deadline exceeded (Client.Timeout exceeded whil
 
 pub(super) async fn run(tls: &TlsConfigs, check: &Http, timeout: Duration, bytes_max: usize) -> RunResult {
     match follow(tls, check, timeout, bytes_max).await {
-        Err(problem) => critical(problem),
+        Err(Failed { url: None, problem }) => critical(problem),
+        Err(Failed { url: Some(url), problem }) => critical(format!("{} {url:?}: {problem}", verb(&check.method))),
         Ok((answer, tail)) => {
             let status = answer.status();
             let url = url::shown(&check.url);
@@ -54,12 +55,20 @@ pub(super) async fn run(tls: &TlsConfigs, check: &Http, timeout: Duration, bytes
     }
 }
 
+/// Why there is no answer.
+struct Failed {
+    /// The request that failed, as it may be [shown](url::shown); `None` if there was none.
+    url: Option<String>,
+    problem: String,
+}
+
 /// Sends requests the way HTTP checks do, for other uses.
 #[derive(Default)]
 pub struct Sender(TlsConfigs);
 
 impl Sender {
     /// Sends a request. Returns the status and the end of the body, or an error in Go's words if there is no answer.
+    /// That doesn't name the URL, since a webhook has its secret in the path.
     ///
     /// Boxed, so that the caller's crate doesn't compile the HTTP client again.
     pub fn send<'a>(
@@ -69,7 +78,7 @@ impl Sender {
         bytes_max: usize,
     ) -> BoxFuture<'a, Result<(u16, Tail), String>> {
         Box::pin(async move {
-            let (answer, tail) = follow(&self.0, request, timeout, bytes_max).await?;
+            let (answer, tail) = follow(&self.0, request, timeout, bytes_max).await.map_err(|it| it.problem)?;
             Ok((answer.status().as_u16(), tail))
         })
     }
@@ -92,11 +101,13 @@ async fn follow(
     check: &Http,
     timeout: Duration,
     bytes_max: usize,
-) -> Result<(Response<()>, Tail), String> {
+) -> Result<(Response<()>, Tail), Failed> {
     let deadline = Instant::now() + timeout;
-    let failed = |url: &str, problem: &str| format!("{} {url:?}: {problem}", verb(&check.method));
-    Method::from_bytes(check.method.as_bytes()).map_err(|_| format!("net/http: invalid method {:?}", check.method))?;
-    let url = Url::parse(&check.url).map_err(|problem| format!("parse {:?}: {problem}", url::shown(&check.url)))?;
+    let invalid = |problem| Failed { url: None, problem };
+    let failed = |hop: &Hop<'_>, problem| Failed { url: Some(url::shown(&hop.url.to_string())), problem };
+    Method::from_bytes(check.method.as_bytes())
+        .map_err(|_| invalid(format!("net/http: invalid method {:?}", check.method)))?;
+    let url = Url::parse(&check.url).map_err(|problem| invalid(format!("the URL is not valid: {problem}")))?;
     let mut hop = Hop::first(check, url);
     let mut requests = 0;
     loop {
@@ -105,18 +116,14 @@ async fn follow(
         let asked = timeout_at(deadline, ask(tls, &hop, &mut received)).await;
         let Some(head) = received.head.take() else {
             let problem = asked.unwrap_or_else(|_| Err(TIMED_OUT.to_owned())).err().unwrap_or_default();
-            return Err(failed(&hop.url.to_string(), &problem));
+            return Err(failed(&hop, problem));
         };
         let Some(location) = location(check, &head) else { return Ok((head, received.into_tail())) };
-        let shown = url::shown(&location);
-        let next = hop.next(&location, head.status()).map_err(|problem| {
-            let problem = format!("failed to parse Location header {shown:?}: parse {shown:?}: {problem}");
-            failed(&hop.url.to_string(), &problem)
-        })?;
+        let next = hop.next(&location, head.status());
+        hop = next.map_err(|problem| failed(&hop, format!("failed to parse Location header: {problem}")))?;
         if requests == REQUESTS_MAX {
-            return Err(failed(&shown, &format!("stopped after {REQUESTS_MAX} redirects")));
+            return Err(failed(&hop, format!("stopped after {REQUESTS_MAX} redirects")));
         }
-        hop = next;
     }
 }
 
