@@ -19,6 +19,8 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 const CALLS_MAX: usize = 16;
 /// How many redirects are followed to a public document.
 const REDIRECTS_MAX: usize = 3;
+/// Kubernetes serves its keys only as the second type. Others label JSON as they like.
+const MEDIA_TYPES: &str = "application/json, application/jwk-set+json, */*;q=0.1";
 
 /// The way to one auth method's provider. Clones share its limits.
 #[derive(Clone)]
@@ -52,7 +54,7 @@ impl Remote {
 
     async fn send(&self, call: Call<'_>) -> Result<Response<Bytes>, String> {
         let url = call.url;
-        let mut request = Request::get(url).header(ACCEPT, "application/json").header(USER_AGENT, "Quorate");
+        let mut request = Request::get(url).header(ACCEPT, MEDIA_TYPES).header(USER_AGENT, "Quorate");
         if let Some(authorization) = call.authorization {
             request = request.header(AUTHORIZATION, authorization);
         }
