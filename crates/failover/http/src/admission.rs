@@ -84,8 +84,10 @@ fn check_method(method: &Method, handler: Handler, settings: &Settings) -> Resul
 /// The filters for the clusters that a request may change, or why it may change nothing.
 fn changeable(headers: &HeaderMap, identity: Option<Identity>, settings: &Settings) -> Result<Vec<String>, String> {
     // A browser adds a stored password or a proxy's cookie to whatever a page makes it send.
-    let is_from_page =
-        headers.contains_key(header::ORIGIN) || headers.get("sec-fetch-site").is_some_and(|site| site != "none");
+    // Over plain HTTP, only its language shows that a GET comes from a browser.
+    let is_plain_browser = headers.contains_key(header::ACCEPT_LANGUAGE) && !headers.contains_key("sec-fetch-mode");
+    let is_from_page = headers.contains_key(header::ORIGIN)
+        || headers.get("sec-fetch-site").map_or(is_plain_browser, |site| site != "none");
     let all = || vec!["*".to_owned()];
     match identity {
         _ if settings.is_read_only => Err("failover.api.read_only is set on this server".to_owned()),

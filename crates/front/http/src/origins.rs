@@ -11,19 +11,19 @@
 //!
 //! With DNS rebinding, a page can pretend that the agent served it: the attacker first resolves a name to a server with
 //! the page, and then to the agent. So over plain HTTP, a page from a domain name counts as served by the agent only if
-//! public DNS can't have that name. This protects writes. Browsers do not say where such a page's reads come from, so
-//! they look like those of any other client; preventing them takes HTTPS.
+//! public DNS can't have that name. The reads of such a page have neither header. But browsers always send
+//! `Accept-Language`, which a page can change and not remove, and programs have no use for it.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::str::FromStr;
 
 use hyper::header::{
-    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
+    ACCEPT_LANGUAGE, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
     ACCESS_CONTROL_REQUEST_METHOD, ALLOW, HOST, HeaderName, HeaderValue, ORIGIN, VARY,
 };
 use hyper::http::request::Parts;
-use hyper::{Method, Request, StatusCode};
+use hyper::{Method, Request, StatusCode, Version};
 
 use crate::reply::{self, Reply};
 
@@ -88,12 +88,10 @@ impl AllowedPages {
 
     /// The answer to a request from a page that may not use the API; `None` for any other request.
     pub(crate) fn refuse(&self, head: &Parts) -> Option<Reply> {
-        let origin = head.headers.get(ORIGIN);
         let site = head.headers.get(SEC_FETCH_SITE);
-        if origin.is_none() && site.is_none() {
-            return None;
-        }
-        let origin = origin.map(|origin| origin.to_str().unwrap_or("null"));
+        let named = head.headers.get(ORIGIN).map(|origin| origin.to_str().unwrap_or("null"));
+        let implied = (named.is_none() && is_plain_browser(head)).then(|| format!("http://{}", host(head)));
+        let origin = named.or(implied.as_deref());
         let is_served_here = match (site.map(HeaderValue::as_bytes), origin) {
             // Browsers send this header only where the identity of the server is certain.
             (Some(site), _) => matches!(site, b"same-origin" | b"none") || is_navigation(head),
@@ -146,6 +144,14 @@ impl Permission {
     }
 }
 
+/// Whether a request may come from a browser over plain HTTP. Browsers use HTTP/2, and send the headers `Sec-Fetch-*`,
+/// only where the identity of the server is certain. Node.js imitates the other headers, and sends those too.
+fn is_plain_browser(head: &Parts) -> bool {
+    head.headers.contains_key(ACCEPT_LANGUAGE)
+        && head.version < Version::HTTP_2
+        && !head.headers.contains_key(SEC_FETCH_MODE)
+}
+
 /// Whether somebody follows a link to the agent. The page with the link does not see the answer.
 fn is_navigation(head: &Parts) -> bool {
     let mode = head.headers.get(SEC_FETCH_MODE);
@@ -174,7 +180,8 @@ fn is_local_name(host: &str) -> bool {
         _ => host,
     };
     let name = name.trim_matches(['[', ']']).trim_end_matches('.').to_ascii_lowercase();
-    name.parse::<IpAddr>().is_ok() || !name.contains('.') || name.ends_with(".localhost") || name.ends_with(".consul")
+    let is_reserved = [".consul", ".localhost", ".local", ".internal", ".home.arpa"].iter().any(|it| name.ends_with(it));
+    name.parse::<IpAddr>().is_ok() || !name.contains('.') || is_reserved
 }
 
 #[cfg(test)]
@@ -214,6 +221,11 @@ mod tests {
             (GET, local, &[("Sec-Fetch-Site", "none")], false),
             // DNS rebinding, and names and addresses that are safe from it.
             (PUT, "evil.example:8500", &[("Origin", "http://evil.example:8500")], true),
+            (GET, "evil.example:8500", &[("Accept-Language", "en")], true),
+            (GET, "evil.example:8500", &[("Accept-Language", "")], true),
+            (GET, "10.0.0.1:8500", &[("Accept-Language", "en")], false),
+            (GET, "ip-10-0-0-1.ec2.internal:8500", &[("Accept-Language", "en")], false),
+            (GET, "consul.example.com", &[("Accept-Language", "*"), ("Sec-Fetch-Mode", "cors")], false),
             (PUT, "10.0.0.1:8500", &[("Origin", "http://10.0.0.1:8500")], false),
             (PUT, "[::1]:8500", &[("Origin", "http://[::1]:8500")], false),
             (PUT, "consul:8500", &[("Origin", "http://consul:8500")], false),
@@ -237,6 +249,8 @@ mod tests {
             assert!(!is_refused(&pages, PUT, "localhost:8500", &good), "{:?}", pages.0);
             assert_eq!(is_refused(&pages, PUT, "localhost:8500", &evil), is_evil_refused, "{:?}", pages.0);
         }
+        let plain = AllowedPages::new(&["http://ui.example:8500".parse().unwrap()], &BTreeMap::new());
+        assert!(!is_refused(&plain, GET, "ui.example:8500", &[("Accept-Language", "en")]));
         for text in ["good.example", "https://", "https://good.example/ui", "https://*.example", ""] {
             assert_eq!(text.parse::<Origin>(), Err(InvalidOrigin), "{text}");
         }

@@ -106,7 +106,7 @@ async fn http_goes_by_the_status_of_the_answer() {
     assert_result(&result, Critical, &format!("HTTP GET {url}: 302 Found Output: fine"));
     let url = format!("http://{at}/circle");
     let result = run(&format!(r#"{{"Name":"c","HTTP":"{url}","Interval":"1s"}}"#)).await;
-    assert_result(&result, Critical, "Get \"/circle\": stopped after 10 redirects");
+    assert_result(&result, Critical, &format!("Get \"http://{at}/circle\": stopped after 10 redirects"));
 }
 
 #[tokio::test]

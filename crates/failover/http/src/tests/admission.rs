@@ -57,7 +57,7 @@ fn without_users_everybody_reads_and_nobody_changes() {
     assert_refused(&judge(&settings, ELSEWHERE, forget, &[]), "403", "failover.api.allow_anonymous_mutations");
     settings.allows_anonymous_mutations = true;
     assert_eq!(judge(&settings, ELSEWHERE, forget, &[]), "anonymous");
-    for header in [("origin", "http://evil.example"), ("sec-fetch-site", "cross-site")] {
+    for header in [("origin", "http://evil.example"), ("sec-fetch-site", "cross-site"), ("accept-language", "en")] {
         assert_refused(&judge(&settings, ELSEWHERE, forget, &[header]), "403", "web page");
     }
     settings.is_read_only = true;

@@ -250,7 +250,7 @@ pub(crate) struct LockFlags {
     /// How many may hold the lock at the same time.
     #[arg(long, default_value = "1", value_parser = go_int, value_name = "NUMBER")]
     pub(crate) n: i64,
-    /// The session's name; default one that contains the prefix and the command.
+    /// The session's name; default one that contains the prefix.
     #[arg(long, default_value = "", hide_default_value = true)]
     pub(crate) name: String,
     /// Pass standard input to the command.

@@ -85,7 +85,7 @@ async fn redirects_are_followed_a_few_times_and_never_to_plain_http() {
 #[tokio::test]
 async fn the_media_type_of_key_sets_is_accepted() {
     let world = World::new();
-    assert!(accepts(&world.jwt(json!({})), 1).await);
+    expect(log_in(&world.jwt(json!({})), 1).await, "");
     let accepted = world.requests.lock().unwrap()[0].headers()["accept"].clone();
     assert!(accepted.to_str().unwrap().split(", ").any(|it| it == "application/jwk-set+json"), "{accepted:?}");
 }
