@@ -8,6 +8,7 @@ x-server: &server
   command:
     - agent
     - -server
+    - -insecure
     - -bootstrap-expect=3
     - -client=0.0.0.0
     - -retry-join=server-1

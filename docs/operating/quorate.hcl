@@ -5,10 +5,10 @@ server           = true
 bootstrap_expect = 1
 data_dir         = "/var/lib/quorate"
 
-# The address that other machines know this one by. By default, a private address of this machine.
-# bind_addr = "10.0.0.5"
+# No other machine can reach this server. `quorate cluster init` makes it the first of a secure cluster, and
+# `quorate cluster join` joins one.
 
-# Where HTTP and DNS listen: only on this machine. ACLs are off by default, so turn them on before you open this to others.
+# Where HTTP and DNS listen: only on this machine.
 client_addr = "127.0.0.1"
 
 # Services of this machine, with their checks, can go here or in files of their own.

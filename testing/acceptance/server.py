@@ -41,6 +41,8 @@ PLACE = "client" if IS_MIXED else os.environ.get("PLACE")
 # The agents of a cluster in the order of their start. The first one leads, because the others join it.
 PLACES = ["leader", "client"] if IS_MIXED else ["leader", "follower", "second-follower", "client"]
 QUORATE_BIN = os.environ.get("QUORATE_BIN", str(ACCEPTANCE.parents[1] / "target/release/quorate"))
+# Most stories are about open clusters, as Consul starts them. `joining` shows what happens without this.
+os.environ.setdefault("QUORATE_INSECURE", "1")
 # The settings with which Quorate's servers speak Consul's protocol.
 SERVES_CONSUL_AGENTS = {"allow_consul_agents": True}
 SERVES_CONSUL_DATACENTERS = {"allow_consul_datacenters": True}

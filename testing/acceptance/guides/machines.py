@@ -1,4 +1,4 @@
-"""The four machines of the production and upgrade guides, each with a network namespace and a real systemd.
+"""The machines of the production and upgrade guides, each with a network namespace and a real systemd.
 
 ../systemd/run boots a machine, and keeps it until its story ends. As a program, this file is that story: it says where the
 machine is, and waits until its input is closed.
@@ -21,7 +21,7 @@ KEEP_LOG = "[Service]\nStandardOutput=append:/shared/log\nStandardError=append:/
 
 
 @contextlib.contextmanager
-def boot(directory: pathlib.Path, binaries: dict[str, str]) -> Iterator[dict[str, Shell]]:
+def boot(directory: pathlib.Path, binaries: dict[str, str], names: list[str] = NAMES) -> Iterator[dict[str, Shell]]:
     """A root shell on each machine, by name. Each of `binaries` is a command in /shared/bin.
 
     Those are small scripts, because a machine keeps what it installs in memory. The logs end up in `directory`.
@@ -29,7 +29,7 @@ def boot(directory: pathlib.Path, binaries: dict[str, str]) -> Iterator[dict[str
     switch = network.Network()
     with contextlib.ExitStack() as stack:
         holders = {}
-        for number, name in enumerate(NAMES, 1):
+        for number, name in enumerate(names, 1):
             host = switch.add_host(name)
             host.configure("addr flush dev eth0", f"addr add 10.0.0.{number}/24 dev eth0")
             command = host.command(str(ACCEPTANCE / "systemd/run"), __file__)

@@ -1,11 +1,12 @@
-"""docs/guides/production-cluster.md: four machines become a closed cluster that survives the loss of a server."""
+"""docs/guides/production-cluster.md: five machines become a closed cluster that survives the loss of a server."""
 
 import pathlib
 import re
 import shutil
+import time
 
 import machines
-from page import QUORATE_BIN, ROOT, Page, Shell, becomes, check, follow, wait_until
+from page import QUORATE_BIN, ROOT, Page, Shell, becomes, check, follow
 
 
 def install(shell: Shell) -> None:
@@ -17,27 +18,25 @@ def install(shell: Shell) -> None:
         shutil.copy(operating / name, share)
     commands = re.search(r"```sh\n(cp .*?)systemctl enable", (operating / "installing.md").read_text(), re.DOTALL)[1]
     shell.run(f"install -D /shared/bin/current archive/bin/quorate\ncd archive\n{commands}cd ..")
+    shell.run('sudo() { "$@"; }')
 
 
 def build(page: Page, shells: dict[str, Shell]) -> None:
-    s1, s2, s3, app1 = shells.values()
-    page.run(s1, "tls ca create")
-    page.run(s1, "tls cert create")
-    for name in ["s2", "s3"]:
-        shutil.copytree(s1.directory / name, shells[name].directory / name)
-    for server in [s1, s2, s3]:
-        page.run(server, "systemctl enable")
-    ready = "curl -fs localhost:8500/v1/status/raft-health"
-    wait_until("the servers have a leader", lambda: all(server.attempt(ready)[0] for server in [s1, s2, s3]))
-    page.run(s1, "acl bootstrap")
-    for server in [s2, s3]:
-        shutil.copy(s1.directory / "management.token", server.directory)
-    for server in [s1, s2, s3]:
-        page.run(server, "set-agent-token")
+    s1, s2, s3, app1, app2 = shells.values()
+    started = time.monotonic()
+    for_servers, for_clients = re.findall("sudo .*", page.run(s1, "cluster init"))
+    for shell, command in [(s2, for_servers), (s3, for_servers), (app1, for_clients)]:
+        shell.run(command)
+    check("a token that is used up fails", not app2.attempt(for_servers)[0])
+    check("and leaves nothing behind", app2.run("ls /etc/quorate; systemctl is-active quorate || true") == "quorate.hcl
+inactive
+")
+    app2.run(for_clients)
     page.repeat(s1, "autopilot health")
-    page.run(s1, "client.hcl")
-    shutil.copytree(s1.directory / "app1", app1.directory / "app1")
-    page.run(app1, "systemctl enable")
+    print(f"the cluster was healthy after {time.monotonic() - started:.0f} s")
+    check("no file or log keeps a join token", not any(it.attempt("grep -rE 'qj[sc]_|qinit_' /etc/quorate /shared/log")[0] for it in shells.values()))
+    check("a second init is refused", "belongs to a cluster already" in s1.attempt("quorate cluster init")[1])
+    app1.run(f"export CONSUL_HTTP_TOKEN={page.run(s1, 'app-token')}")
     page.run(app1, "services register")
     check("the backup has the tokens", "ACLToken" in page.run(s1, "snapshot save"))
 
@@ -49,26 +48,23 @@ def resolves(shell: Shell, service: str) -> bool:
 def check_promises(shells: dict[str, Shell]) -> None:
     s1, app1 = shells["s1"], shells["app1"]
     becomes("every agent resolves the service", lambda: all(resolves(shell, "web") for shell in shells.values()))
-    check("a request without a token is denied", "403" in app1.attempt("quorate kv put a 1")[1])
-    check("the service's token writes no keys", "403" in app1.attempt("quorate kv put -token-file=app1/web.token a 1")[1])
+    check("a request without a token is denied", "403" in shells["app2"].attempt("quorate kv put web/a 1")[1])
+    check("the service's token writes no other keys", "403" in app1.attempt("quorate kv put a 1")[1])
     check("HTTP is closed to other machines", "Connection refused" in app1.attempt("quorate members -http-addr=10.0.0.1:8500")[1])
-    check("all four have the gossip key", "[4/4]" in s1.run("quorate keyring -list"))
-    logs = [shell.read("../log") for shell in shells.values()]
-    check("all four call with TLS", all("outgoing required, server names verified" in log for log in logs))
-    check("the servers demand it", all("incoming required" in log for log in logs[:3]))
+    becomes("the doctor finds nothing", lambda: s1.attempt("quorate doctor")[0])
     s1.run("systemctl reload quorate")
     becomes("the unit reloads the agent", lambda: "configuration reloaded" in s1.read("../log"))
     peers = s1.run("quorate operator raft list-peers").splitlines()
     [leader] = [line.split()[0] for line in peers if " leader " in line]
     shells[leader].run("systemctl kill --signal=KILL quorate; systemctl stop quorate")
-    app1.run("quorate services register -token-file=app1/web.token -name=web -port=8080 -tag=new")
+    app1.run("quorate services register -name=web -port=8080 -tag=new")
     becomes("the catalog takes writes after the leader is killed", lambda: resolves(app1, "new.web"))
     shells[leader].run("systemctl start quorate")
     becomes("that server comes back with its DNS token", lambda: resolves(shells[leader], "new.web"))
 
 
 def story(page: Page, directory: pathlib.Path) -> None:
-    with machines.boot(directory, {"current": QUORATE_BIN}) as shells:
+    with machines.boot(directory, {"current": QUORATE_BIN}, [*machines.NAMES, "app2"]) as shells:
         for shell in shells.values():
             install(shell)
         build(page, shells)

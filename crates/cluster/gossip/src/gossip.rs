@@ -36,7 +36,7 @@ use quorate_base::{Coordinate, Host};
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio::time::timeout;
 
-use crate::keyring::Key;
+use crate::keyring::{Key, Keyring};
 use crate::pool::{Ask, AskError, Member, UnknownMember};
 use crate::swim::{Class, InvalidConfig, TooLong};
 use crate::wire::message::Name;
@@ -316,6 +316,11 @@ impl Gossip {
     /// All keys of this member.
     pub fn keys(&self) -> Vec<Key> {
         self.shared.keys.current().keys().to_vec()
+    }
+
+    /// Uses these keys from now on, without saving them. For an owner that [manages them](Settings::manages_keys).
+    pub fn replace_keys(&self, keyring: Keyring) {
+        self.shared.keys.replace(keyring);
     }
 }
 

@@ -120,6 +120,13 @@ impl Keyring {
         Self { keys: vec![primary] }
     }
 
+    /// A keyring with the first [`KEYS_MAX`] of these keys. The first is the primary one.
+    pub fn of<'a>(keys: impl IntoIterator<Item = &'a Key>) -> Self {
+        let mut keyring = Self::default();
+        keys.into_iter().for_each(|key| drop(keyring.install(key.clone())));
+        keyring
+    }
+
     /// The key that encrypts what is sent.
     pub fn primary(&self) -> Option<&Key> {
         self.keys.first()

@@ -18,9 +18,10 @@ use crate::identity::{Identity, Role};
 use crate::inbound::{Handler, Peer};
 use crate::local::Local;
 use crate::quota::{ConnectionPermit, Limits, Quota};
+use crate::secret::Statement;
 use crate::tls::Current;
 use crate::turns::Turns;
-use crate::wire::{ENROLMENT, Greeting, PROTOCOL, SECURED, VERSION_NEWEST, VERSION_OLDEST};
+use crate::wire::{Challenge, ENROLMENT, Greeting, PROTOCOL, SECURED, VERSION_NEWEST, VERSION_OLDEST};
 use crate::wrong_protocol;
 
 /// How long a refused caller may take to read why.
@@ -28,8 +29,8 @@ const DENIAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 const NO_TLS: &str = "this server has no certificate and accepts only connections without TLS";
 const ONLY_TLS: &str = "this server accepts only connections with TLS (its verify_incoming is set); set verify_outgoing on the calling node";
-const NO_ENROLMENT: &str =
-    "this server issues no certificates; set auto_encrypt.allow_tls or auto_config.authorization";
+const NO_SECRET: &str = "the calling node doesn't have this server's gossip key, or has called for a different server";
+const NO_ENROLMENT: &str = "this server issues no certificates: its cluster was not made with -init, and has neither auto_encrypt.allow_tls nor auto_config.authorization";
 
 /// What this node needs to greet others.
 pub(crate) struct Greeter {
@@ -77,6 +78,7 @@ impl ConsulService {
 pub(crate) struct Accepted {
     pub(crate) stream: Box<dyn Stream>,
     pub(crate) peer: Peer,
+    pub(crate) certificate: Option<CertificateDer<'static>>,
     /// The quota of its role.
     pub(crate) quota: Arc<Quota>,
     pub(crate) permit: ConnectionPermit,
@@ -218,8 +220,15 @@ impl Greeter {
             return deny(stream, "it did not begin with a hello".to_owned()).await;
         };
         let here = self.local.identity();
+        let is_certified = tls.is_required && !chain.is_empty();
+        if !is_certified && !self.has_secret(&mut stream, &identity, &here).await? {
+            return deny(stream, NO_SECRET.to_owned()).await;
+        }
         let accepted = choose_version(oldest, newest).and_then(|version| {
             let quota = self.quota_of(&here, &identity)?;
+            if chain.first().is_some_and(|own| self.local.tls.is_revoked(own)) {
+                return Err(format!("{identity} was removed from the cluster"));
+            }
             if identity.role == Role::Server {
                 let remote = Some(&*identity.datacenter).filter(|there| *there != here.datacenter);
                 tls.check_server(&chain, remote)
@@ -233,7 +242,25 @@ impl Greeter {
         };
         let welcome = Greeting::Welcome { version, calls_max: self.calls_max, identity: here };
         greet::write(&mut stream, &[], &welcome).await?;
-        Ok(Accepted { stream, peer: Peer { identity, address }, quota: quota.clone(), permit })
+        let certificate = chain.into_iter().next();
+        Ok(Accepted { stream, peer: Peer { identity, address }, certificate, quota: quota.clone(), permit })
+    }
+
+    /// Whether the caller proves the cluster's secret, or needs none.
+    async fn has_secret(
+        &self,
+        stream: &mut Box<dyn Stream>,
+        caller: &Identity,
+        here: &Identity,
+    ) -> Result<bool, GreetError> {
+        let Some(secret) = self.local.secret.get().filter(|secret| secret.is_required_of(caller)) else {
+            return Ok(true);
+        };
+        let mut challenge = Challenge::default();
+        self.local.host.random.fill(&mut challenge);
+        greet::write(stream, &[], &Greeting::Challenge(challenge)).await?;
+        let Greeting::Proofs(proofs) = greet::read(stream).await? else { return Ok(false) };
+        Ok(Statement::new(&challenge, caller.id, here.id).is_proved(&**secret, &proofs))
     }
 
     /// The quota of a caller, if it belongs here.

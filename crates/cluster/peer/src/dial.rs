@@ -17,6 +17,7 @@ use crate::identity::Identity;
 use crate::local::Local;
 use crate::machine::Budget;
 use crate::outbound::Outbound;
+use crate::secret::Statement;
 use crate::wire::{Greeting, PROTOCOL, SECURED, VERSION_NEWEST, VERSION_OLDEST};
 
 /// How long a name server may take.
@@ -67,7 +68,14 @@ impl Dialler {
         let mut stream = self.secure(stream).await?;
         let hello = Greeting::Hello { oldest: VERSION_OLDEST, newest: VERSION_NEWEST, identity: self.local.identity() };
         greet::write(&mut stream, &[PROTOCOL], &hello).await.map_err(GreetError::from)?;
-        match greet::read(&mut stream).await.inspect_err(|error| self.notice_refusal(error))? {
+        let mut answer = greet::read(&mut stream).await.inspect_err(|error| self.notice_refusal(error))?;
+        if let Greeting::Challenge(challenge) = &answer {
+            let statement = Statement::new(challenge, self.local.identity().id, target.id);
+            let proofs = self.local.secret.get().map(|secret| statement.prove(&**secret)).unwrap_or_default();
+            greet::write(&mut stream, &[], &Greeting::Proofs(proofs)).await.map_err(GreetError::from)?;
+            answer = greet::read(&mut stream).await?;
+        }
+        match answer {
             Greeting::Welcome { version, calls_max, identity } => {
                 if !(VERSION_OLDEST..=VERSION_NEWEST).contains(&version) {
                     return Err(DialProblem::NotGreeted(format!("it chose version {version}, which is unknown here")));

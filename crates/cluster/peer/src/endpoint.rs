@@ -22,6 +22,7 @@ use crate::metrics::Metrics;
 use crate::monitor::Monitor;
 use crate::outbound::{Call, NotStarted, Outbound};
 use crate::quota::Limits;
+use crate::secret::SharedSecret;
 use crate::server::Server;
 use crate::stream::CallStream;
 use crate::tls::Tls;
@@ -56,6 +57,11 @@ impl Endpoint {
     pub fn for_datacenter(&self, datacenter: &str) -> Self {
         let links = Arc::new(Links::new(self.local.clone(), Some(datacenter.to_owned())));
         Self { links, local: self.local.clone(), connection_wait: REMOTE_CONNECTION_WAIT }
+    }
+
+    /// Has this node prove a secret to servers that ask, and ask for it if it listens. Only the first call counts.
+    pub fn set_secret(&self, secret: Arc<dyn SharedSecret>) {
+        self.local.secret.get_or_init(|| secret);
     }
 
     /// Listens at one of this machine's addresses, and answers calls.

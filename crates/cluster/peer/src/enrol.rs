@@ -75,6 +75,20 @@ pub async fn enrol(
             (_, text) => Err(DialProblem::Denied(String::from_utf8_lossy(&text).into_owned())),
         }
     };
+    within_time(address, exchange).await
+}
+
+/// The certificates that whoever is at `address` shows to a node that enrols. Nothing is verified, and nothing is sent.
+pub async fn certificates_at(host: &Host, tls: &Tls, address: &str) -> Result<Vec<CertificateDer<'static>>, DialError> {
+    let look = async {
+        let (stream, _) = connect(host, &resolve(host, address).await?).await?;
+        let stream = request_tls(stream, ENROLMENT).await?;
+        Ok(tls.current().look(stream).await.map_err(GreetError::from)?)
+    };
+    within_time(address, look).await
+}
+
+async fn within_time<T>(address: &str, exchange: impl Future<Output = Result<T, DialProblem>>) -> Result<T, DialError> {
     let late = |_| Err(DialProblem::NotGreeted("it took too long to answer".to_owned()));
     let answer = timeout(ANSWER_TIMEOUT, exchange).await.unwrap_or_else(late);
     answer.map_err(|problem| DialError { address: address.to_owned(), problem })

@@ -1,7 +1,7 @@
 //! This node's identity and resources, shared by all of its connections.
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 
 use quorate_base::Host;
 use tokio::sync::watch;
@@ -9,6 +9,7 @@ use uuid::Uuid;
 
 use crate::identity::Identity;
 use crate::metrics::Metrics;
+use crate::secret::SharedSecret;
 use crate::tls::Tls;
 
 /// This node.
@@ -18,12 +19,20 @@ pub(crate) struct Local {
     pub(crate) metrics: Metrics,
     /// See [`Endpoint::set_duplicate`](crate::Endpoint::set_duplicate).
     pub(crate) is_duplicate: AtomicBool,
+    pub(crate) secret: OnceLock<Arc<dyn SharedSecret>>,
     identity: watch::Sender<Identity>,
 }
 
 impl Local {
     pub(crate) fn new(host: Host, identity: Identity, tls: Arc<Tls>, metrics: Metrics) -> Self {
-        Self { host, tls, metrics, is_duplicate: AtomicBool::new(false), identity: watch::Sender::new(identity) }
+        Self {
+            host,
+            tls,
+            metrics,
+            is_duplicate: AtomicBool::new(false),
+            secret: OnceLock::new(),
+            identity: watch::Sender::new(identity),
+        }
     }
 
     /// This node's current identity.

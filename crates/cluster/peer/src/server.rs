@@ -206,13 +206,15 @@ impl Inner {
     /// Answers a node's calls until its connection ends.
     async fn answer(
         &self,
-        Accepted { stream, peer, quota, permit: _permit }: Accepted,
+        Accepted { stream, peer, certificate, quota, permit: _permit }: Accepted,
         mut stages: watch::Receiver<Stage>,
         mut identities: watch::Receiver<Identity>,
     ) -> Ended {
         let inbound = Inbound::new(self.local.clone(), self.handler.clone(), peer, quota);
         let mut driven = pin!(drive(stream, &inbound, &self.local.metrics));
         let reason = tokio::select! {
+            biased;
+            () = self.local.tls.revocation(certificate.as_ref()) => Err(Ended::Revoked),
             ended = &mut driven => Err(ended),
             () = reached(&mut stages, Stage::Closing) => Ok("the node is stopping"),
             // The caller reconnects, and both sides learn the current identities.

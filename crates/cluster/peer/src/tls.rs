@@ -11,6 +11,9 @@
 //!
 //! Servers may also issue certificates to client agents ([`Registrar`](crate::Registrar)). The authorities behind those
 //! count only where a server checks a caller, and a caller that needs them is never accepted as a server.
+//!
+//! A node that has joined with a token has no such settings. The cluster [manages](Tls::manage) its certificate and its
+//! authorities, and may [revoke](Tls::revoke) those of others.
 
 use std::io;
 use std::sync::{Arc, RwLock};
@@ -26,7 +29,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::sign::SingleCertAndKey;
 use rustls::time_provider::TimeProvider;
 use rustls::{ClientConfig, ServerConfig};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 /// How TLS is used between nodes. The default is plain connections only.
@@ -74,7 +77,11 @@ pub struct Tls {
     issued: RwLock<Option<Arc<SingleCertAndKey>>>,
     /// Notified when a server refuses this node's certificate.
     refusals: Notify,
+    revoked: watch::Sender<IsRevoked>,
 }
+
+/// Whether the node with this certificate has lost its access.
+pub type IsRevoked = Box<dyn Fn(&CertificateDer<'_>) -> bool + Send + Sync>;
 
 /// What new connections start with.
 pub(crate) struct Current {
@@ -86,6 +93,8 @@ pub(crate) struct Current {
     /// Whether, and how, to use TLS to reach others.
     outgoing: Option<Arc<ClientConfig>>,
     server_name: Option<ServerName<'static>>,
+    /// Whether these come from the cluster, and not from the settings.
+    is_managed: bool,
 }
 
 /// A server's side of TLS.
@@ -99,20 +108,62 @@ impl Tls {
     /// Checks the settings. `host` says when certificates expire.
     pub fn new(host: &Host, settings: TlsSettings) -> Result<Self, TlsError> {
         let current = Arc::new(RwLock::new(Arc::new(Current::new(&host.wall, settings)?)));
-        Ok(Self { current, remote: None, issued: RwLock::default(), refusals: Notify::new() })
+        Ok(Self::sharing(current, None))
+    }
+
+    fn sharing(current: Arc<RwLock<Arc<Current>>>, remote: Option<String>) -> Self {
+        let revoked = watch::Sender::new(Box::new(|_: &CertificateDer<'_>| false) as IsRevoked);
+        Self { current, remote, issued: RwLock::default(), refusals: Notify::new(), revoked }
     }
 
     /// Returns a handle to [connect](Self::connect) to a different datacenter's servers. It shares these settings,
     /// including later changes.
     pub fn for_datacenter(&self, datacenter: &str) -> Self {
-        let remote = Some(datacenter.to_owned());
-        Self { current: self.current.clone(), remote, issued: RwLock::default(), refusals: Notify::new() }
+        Self::sharing(self.current.clone(), Some(datacenter.to_owned()))
     }
 
-    /// Uses the settings of `fresh` for new connections.
+    /// Uses the settings of `fresh` for new connections, unless the cluster manages them.
     pub fn replace(&self, fresh: &Self) {
         let fresh = fresh.current();
-        *self.current.write().or_abort() = fresh;
+        let mut current = self.current.write().or_abort();
+        if !current.is_managed {
+            *current = fresh;
+        }
+    }
+
+    /// Requires TLS in both directions from now on, with what the cluster has issued. A node that is about to join has
+    /// no certificate yet. Versions and cipher suites stay.
+    pub fn manage(&self, own: Option<OwnCertificate>, authorities: Roots, server_name: String) -> Result<(), TlsError> {
+        let Parts { setup, clock, .. } = &self.current().parts;
+        let issued = own.as_ref().map(OwnCertificate::resolver);
+        let settings = TlsSettings {
+            verify_incoming: own.is_some(),
+            own,
+            authorities,
+            verify_outgoing: true,
+            server_name: Some(server_name),
+            version_min: setup.version_min,
+            cipher_suites: setup.cipher_suites.clone(),
+        };
+        let managed = Current { is_managed: true, ..Current::new(&clock.0, settings)? };
+        *self.current.write().or_abort() = Arc::new(managed);
+        *self.issued.write().or_abort() = issued;
+        Ok(())
+    }
+
+    /// Refuses these callers from now on, and ends their connections.
+    pub fn revoke(&self, is_revoked: IsRevoked) {
+        drop(self.revoked.send_replace(is_revoked));
+    }
+
+    /// Waits until a caller's certificate is revoked; forever if it has none.
+    pub(crate) async fn revocation(&self, certificate: Option<&CertificateDer<'_>>) {
+        // The sender is in `self`.
+        let _ = self.revoked.subscribe().wait_for(|is_revoked| certificate.is_some_and(is_revoked)).await;
+    }
+
+    pub(crate) fn is_revoked(&self, certificate: &CertificateDer<'_>) -> bool {
+        self.revoked.borrow()(certificate)
     }
 
     /// Presents a certificate that the servers have issued, on new connections and instead of a configured one.
@@ -163,7 +214,9 @@ impl Tls {
 
     /// The configured certificate with its intermediates; empty if there is none.
     pub fn configured_chain(&self) -> Vec<CertificateDer<'static>> {
-        self.current().incoming.as_ref().map(|incoming| chain_of(&incoming.certificate)).unwrap_or_default()
+        let current = self.current();
+        let configured = current.incoming.as_ref().filter(|_| !current.is_managed);
+        configured.map(|incoming| chain_of(&incoming.certificate)).unwrap_or_default()
     }
 
     /// The certificate that the servers have issued, with its intermediates; empty if there is none.
@@ -236,7 +289,7 @@ impl Current {
         });
         let trust = if server_name.is_some() { Trust::Verified } else { Trust::AnyName };
         let outgoing = is_outgoing.then(|| parts.client_config(own.as_ref(), trust(parts.roots.clone())));
-        Ok(Self { parts, incoming, is_required: verify_incoming, outgoing, server_name })
+        Ok(Self { parts, incoming, is_required: verify_incoming, outgoing, server_name, is_managed: false })
     }
 
     /// Whether callers can use TLS.
@@ -272,12 +325,17 @@ impl Current {
         if let Some(issued) = issued {
             Arc::make_mut(&mut config).client_auth_cert_resolver = issued;
         }
-        // Without a name to verify, none is sent. An address in its place isn't sent either.
-        let unnamed = || ServerName::IpAddress(std::net::Ipv4Addr::UNSPECIFIED.into());
         let name = self.server_name(remote).map_err(io::Error::other)?.unwrap_or_else(unnamed);
         let stream = TlsConnector::from(config).connect(name, stream).await?;
         refuse_service(stream.get_ref().1.peer_certificates().unwrap_or_default())?;
         Ok(Box::new(stream))
+    }
+
+    /// Does a TLS handshake only to see the other side's certificates, which nothing has verified.
+    pub(crate) async fn look(&self, stream: Box<dyn Stream>) -> io::Result<Vec<CertificateDer<'static>>> {
+        let config = self.parts.client_config(None, Trust::Anybody);
+        let stream = TlsConnector::from(config).connect(unnamed(), stream).await?;
+        Ok(stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec())
     }
 
     /// Does the TLS handshake on a stream that was accepted here. Also returns the other side's certificates.
@@ -332,6 +390,11 @@ impl Current {
             Err(_) => Err("its certificate was issued to a client agent".to_owned()),
         }
     }
+}
+
+/// Without a name to verify, none is sent. An address in its place isn't sent either.
+fn unnamed() -> ServerName<'static> {
+    ServerName::IpAddress(std::net::Ipv4Addr::UNSPECIFIED.into())
 }
 
 /// A service is never a node, even where an operator has given both CAs the same root.

@@ -180,7 +180,8 @@ fn is_local_name(host: &str) -> bool {
         _ => host,
     };
     let name = name.trim_matches(['[', ']']).trim_end_matches('.').to_ascii_lowercase();
-    let is_reserved = [".consul", ".localhost", ".local", ".internal", ".home.arpa"].iter().any(|it| name.ends_with(it));
+    let is_reserved =
+        [".consul", ".localhost", ".local", ".internal", ".home.arpa"].iter().any(|it| name.ends_with(it));
     name.parse::<IpAddr>().is_ok() || !name.contains('.') || is_reserved
 }
 

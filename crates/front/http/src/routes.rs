@@ -22,6 +22,7 @@ mod autopilot_zones;
 mod ca;
 mod catalog;
 mod changes;
+mod cluster;
 mod config;
 mod coordinate;
 mod datacenters;

@@ -17,6 +17,9 @@ pub enum Origin {
     /// A flag, by its name without dashes.
     #[display("-{_0}")]
     Flag(&'static str),
+    /// An environment variable, or a different setting that implies the value.
+    #[display("{_0}")]
+    Named(&'static str),
 }
 
 /// A value for a key.

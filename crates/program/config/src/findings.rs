@@ -50,7 +50,7 @@ impl Finding {
         findings.sort_by_key(|finding| match &finding.origin {
             None => (0, PathBuf::new(), 0),
             Some(Origin::File(path, line, _)) => (1, path.to_path_buf(), *line),
-            Some(Origin::Flag(_)) => (2, PathBuf::new(), 0),
+            Some(Origin::Flag(_) | Origin::Named(_)) => (2, PathBuf::new(), 0),
         });
         findings.into_iter().map(|finding| finding.text).collect()
     }

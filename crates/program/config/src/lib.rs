@@ -9,6 +9,7 @@
 //! - [`merge`]: Consul's rules for values that are given more than once;
 //! - [`normalize`]: white space, case and empty strings that make no difference;
 //! - [`introduced`]: the part that a client agent gets from the servers;
+//! - [`joined`]: what holds in a cluster that is joined with tokens; [`variables`]: the part from the environment;
 //! - [`orchestrator`]: the part that comes from a configuration file of orchestrator;
 //! - [`settings`]: what all of it means, checked, with nothing started yet;
 //! - [`snapshot_agent`]: the configuration of the command of that name;
@@ -22,6 +23,7 @@ pub mod file;
 mod findings;
 pub mod input;
 pub mod introduced;
+mod joined;
 pub mod keys;
 mod kind;
 mod layer;
@@ -37,6 +39,7 @@ pub mod snapshot_agent;
 mod sources;
 pub mod suggestions;
 pub mod template;
+mod variables;
 pub mod version;
 pub mod watches;
 
@@ -116,10 +119,12 @@ pub fn read_for(purpose: Purpose, sources: Sources, machine: &network::Machine) 
     }
     let entries = |layers: Vec<layer::Layer>| layers.into_iter().map(|layer| layer.entries).collect();
     let mut own = merge::merge(entries(files), sources.entries, entries(fragments));
+    variables::add_to(&mut own, input::variable, &mut findings);
     normalize::apply(&mut own, &mut findings);
     let mut merged = introduced::add_to(own, &mut findings);
     orchestrator::add_to(&mut merged, &mut findings);
     network::expand_templates(&mut merged, machine, &mut findings);
+    joined::add_defaults(&mut merged);
     let given = settings::Given { merged: &merged, is_dev: sources.is_dev, purpose, machine };
     let settings = settings::resolve(given, definitions, findings)?;
     Ok(Configuration { settings, merged })

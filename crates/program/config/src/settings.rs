@@ -28,10 +28,12 @@ mod federation;
 mod gossip;
 mod grpc;
 mod http;
+mod joining;
 mod limits;
 mod listeners;
 mod node;
 mod node_tls;
+mod openness;
 mod peers;
 mod process;
 mod resolver;
@@ -57,6 +59,7 @@ pub use self::gossip::GossipSettings;
 pub use self::grpc::GrpcSettings;
 pub use self::http::{HttpSettings, HttpTimeouts, SocketAccess};
 pub use self::node_tls::NodeTls;
+pub use self::openness::{Openness, remembers_members};
 pub use self::peers::PeerSettings;
 pub use self::process::level_by_name;
 pub use self::process::{LogFileSettings, LogSettings, ProcessSettings, SyslogFacility, TelemetrySettings};
@@ -77,6 +80,8 @@ pub struct Settings {
     pub acl: AclSettings,
     /// Gossip access control, encryption and failure detection.
     pub gossip: GossipSettings,
+    /// Who can use the ports for other nodes.
+    pub openness: Openness,
     /// How nodes talk to each other.
     pub peers: PeerSettings,
     /// Its part in issuing certificates to client agents.
@@ -233,7 +238,8 @@ pub(super) fn resolve(
     let http_thread = resolver.flag("performance.http_thread").unwrap_or(cluster.has_other_servers());
     let dns = resolver.dns();
     let peers = resolver.peers(server_name(&datacenter, &dns.zone.domain));
-    let certificates = resolver.certificates(&node.name, dns.zone.domain.trim_end_matches('.'), &cluster, &acl);
+    let certificates =
+        resolver.certificates(&node.name, dns.zone.domain.trim_end_matches('.'), &cluster, &acl, addresses.advertise);
     let checks = resolver.checks(&addresses, &acl);
     let log = resolver.log();
     let process = resolver.process();
@@ -247,6 +253,7 @@ pub(super) fn resolve(
     let grpc = resolver.grpc();
     let check_tls = resolver.check_tls();
     let self_signed = resolver.self_signed();
+    let openness = resolver.openness(&addresses, &federation);
     let is_clean = resolver.is_clean();
     resolver.check_listeners(&addresses, &http, &dns, failover.as_ref());
     resolver.check_definitions(&definitions, &checks, purpose);
@@ -260,6 +267,7 @@ pub(super) fn resolve(
         cluster,
         acl,
         gossip,
+        openness,
         peers,
         certificates,
         connect,
@@ -333,6 +341,7 @@ impl Resolver<'_> {
         if advertise.is_unspecified() {
             self.report("advertise_addr", "nobody can reach that address; use one of this machine");
         }
+        let bind = if self.is_unreachable() { Ipv4Addr::LOCALHOST.into() } else { bind };
         let nodes = SocketAddr::new(bind, self.node_port("ports.server", 8300));
         let gossip = SocketAddr::new(self.ip("serf_lan").unwrap_or(bind), self.node_port("ports.serf_lan", 8301));
         let (http, sockets) = self.http();

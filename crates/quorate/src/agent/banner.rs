@@ -4,8 +4,8 @@ use std::fmt::Display;
 
 use quorate_protocol::{DefaultPolicy, NodeId};
 
-use super::cluster::kept_keys;
 use super::cluster_ports::ClusterPorts;
+use super::gossip_key;
 use crate::BUILD;
 use quorate_base::printable;
 use quorate_config::Settings;
@@ -22,7 +22,9 @@ pub(super) fn of(settings: &Settings, id: NodeId, ports: &ClusterPorts) -> Strin
         addresses if verifies => format!("{addresses} (clients need a certificate)"),
         addresses => addresses,
     };
-    let is_encrypted = settings.gossip.key.is_some() || matches!(kept_keys(settings), Ok(Some(_)));
+    let is_encrypted = settings.gossip.key.is_some()
+        || settings.certificates.joiner().is_some()
+        || matches!(gossip_key::kept(settings), Ok(Some(_)));
     let acls = match settings.acl.enforced.as_ref().map(|acl| acl.default_policy) {
         Some(DefaultPolicy::Deny) => "on (default policy: deny)",
         Some(DefaultPolicy::Allow) => "on (default policy: allow)",

@@ -1,4 +1,4 @@
-//! Wires up the certificates that servers issue to client agents.
+//! Wires up the certificates that servers issue to agents.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -17,6 +17,9 @@ use quorate_config::{Settings, introduced};
 
 /// How this server issues certificates, if it does.
 pub(super) fn issuing(settings: &Settings, host: &Host) -> anyhow::Result<Option<Issuing>> {
+    if let Some(joiner) = settings.certificates.joiner() {
+        return Ok(Some(joiner.issuing().clone()));
+    }
     let accepts_tokens = settings.certificates.accepts_tokens;
     let introductions = &settings.certificates.introductions;
     let introducer = introductions.as_ref().map(|rules| JwtIntroducer::new(rules, host)).transpose()?;
@@ -24,12 +27,18 @@ pub(super) fn issuing(settings: &Settings, host: &Host) -> anyhow::Result<Option
     let usual = Issuing::new(settings.dns.zone.domain.trim_end_matches('.').to_owned());
     let is_on = accepts_tokens || introducer.is_some();
     let serves_other_agents = settings.cluster.allows_consul_agents;
-    Ok(is_on.then_some(Issuing { accepts_tokens, serves_other_agents, introducer, ..usual }))
+    Ok(is_on.then_some(Issuing {
+        accepts_tokens,
+        serves_other_agents,
+        introducer,
+        lifetime: settings.certificates.lifetime,
+        ..usual
+    }))
 }
 
-/// A client agent that has a certificate from the servers.
+/// An agent that has a certificate from the servers.
 pub(super) struct Enrolled {
-    enrolment: Enrolment,
+    pub(super) enrolment: Enrolment,
     due: Renewal,
     takes_token: bool,
 }
@@ -43,8 +52,12 @@ pub(super) async fn enrol(
 ) -> anyhow::Result<Option<Enrolled>> {
     let Some(wanted) = settings.certificates.enrolment.clone() else { return Ok(None) };
     let port = settings.addresses.nodes.port();
-    // auto_encrypt borrows the entries of retry_join, whose ports are for gossip.
-    let port = if wanted.credential == Credential::AgentToken { Port::Always(port) } else { Port::Default(port) };
+    // All but auto_config borrow the entries of retry_join, whose ports are for gossip.
+    let port = if matches!(wanted.credential, Credential::AgentToken | Credential::Joining(_)) {
+        Port::Always(port)
+    } else {
+        Port::Default(port)
+    };
     let enrolment = Enrolment {
         host: host.clone(),
         tls,
@@ -58,23 +71,29 @@ pub(super) async fn enrol(
     };
     let enrolment = consul::extend_enrolment(enrolment, directory);
     let agent = Tokens::load(&settings.acl, host, directory)?.in_use.for_use(AgentToken::Agent);
-    let due = enrolment.begin(&agent).await.with_context(|| enrolment.files.0.display().to_string())?;
+    let due = match enrolment.begin(&agent).await {
+        Err(error) if enrolment.joiner().is_some() => anyhow::bail!("can't join the cluster: {error}"),
+        begun => begun.with_context(|| enrolment.files.0.display().to_string())?,
+    };
     Ok(Some(Enrolled { enrolment, due, takes_token: wanted.takes_token }))
 }
 
 impl Enrolled {
     /// Whether a part of the configuration came with the certificate.
     pub(super) fn is_introduced(&self) -> bool {
-        self.enrolment.credential != Credential::AgentToken
+        matches!(self.enrolment.credential, Credential::IntroToken(_) | Credential::IntroTokenFile(_))
     }
 
     /// Renews the certificate for as long as the agent runs. HTTPS and gRPC may be serving it.
     pub(super) fn keep(self, node: &Handle, served: Vec<Arc<quorate_http::tls::Tls>>) {
         let Self { enrolment, due, takes_token } = self;
         let renewed = node.clone();
+        let has_joined = enrolment.joiner().is_some();
         node.host().spawn(enrolment.keep(node.identities().clone(), due, move |grant| {
-            if let Some(token) = grant.token.as_ref().filter(|_| takes_token) {
-                renewed.acl().tokens().set(AgentToken::Agent, &token.exposed);
+            match &grant.token {
+                Some(token) if has_joined => renewed.acl().tokens().set_issued(&token.exposed),
+                Some(token) if takes_token => renewed.acl().tokens().set(AgentToken::Agent, &token.exposed),
+                _ => {}
             }
             for error in served.iter().filter_map(|tls| tls.reread().err()) {
                 error!(%error, "certificate reload failed; clients are still served with the previous certificate");

@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use quorate_base::Host;
 use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
-use quorate_gossip::keyring::{self, Keyring};
+use quorate_gossip::keyring::Keyring;
 use quorate_gossip::pool::{Config as PoolConfig, RECONNECT_TIMEOUT_TAG};
 use quorate_node::{Cluster, ClusterConfig, Joining, KeepCluster, NotJoined, WanConfig};
 use quorate_peer::Tls;
@@ -20,6 +20,7 @@ use super::cloud_join::{self, Port};
 use super::cluster_ports::ClusterPorts;
 use super::data_directory::{gossip_directory, wan_directory};
 use super::identity::{self, Identity};
+use super::joining;
 use crate::BUILD;
 use quorate_config::Settings;
 use quorate_config::settings::Mode;
@@ -93,13 +94,6 @@ pub(super) fn tls(settings: &Settings, host: &Host) -> anyhow::Result<Arc<Tls>> 
     Ok(Arc::new(Tls::new(host, files).context("TLS between nodes")?))
 }
 
-/// The gossip keys in the data directory. If there are any, they are used instead of the configured one.
-pub(super) fn kept_keys(settings: &Settings) -> anyhow::Result<Option<Keyring>> {
-    let (Mode::Disk(directory), true) = (&settings.mode, settings.gossip.keeps_keys) else { return Ok(None) };
-    let directory = gossip_directory(directory);
-    Keyring::load(&*Host::real().disk, &directory).with_context(|| directory.join(keyring::FILE).display().to_string())
-}
-
 fn is_allowed(networks: &[quorate_http::Network]) -> Arc<dyn Fn(IpAddr) -> bool + Send + Sync> {
     let networks = networks.to_vec();
     Arc::new(move |address| networks.is_empty() || networks.iter().any(|network| network.contains(address)))
@@ -113,9 +107,12 @@ fn keep_cluster(host: &Host, directory: &Path, id: NodeId) -> Arc<KeepCluster> {
 
 fn gossip(settings: &Settings, directory: &Path, metrics: &Registry) -> quorate_gossip::Settings {
     let gossip = &settings.gossip;
+    let issued = joining::membership(settings).map(|membership| membership.keyring());
     quorate_gossip::Settings {
         advertise: Some((settings.addresses.advertise, settings.addresses.gossip.port()).into()),
-        key: gossip.key.clone(),
+        key: issued.as_ref().and_then(Keyring::primary).or(gossip.key.as_ref()).cloned(),
+        other_keys: issued.iter().flat_map(Keyring::keys).cloned().collect(),
+        manages_keys: issued.is_some(),
         directory: matches!(settings.mode, Mode::Disk(_)).then(|| gossip_directory(directory)),
         keeps_keys: gossip.keeps_keys,
         options: gossip.options.clone(),

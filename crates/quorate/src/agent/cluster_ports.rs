@@ -12,17 +12,12 @@ use std::sync::{Arc, Mutex};
 use futures_util::future::BoxFuture;
 use quorate_base::network::{Accepted, Datagrams, Listener, Stream, WithSource};
 use quorate_base::panics::OrAbort as _;
-use quorate_base::{Host, Network, text_file};
-use quorate_gossip::MEMBERS_FILE;
-use quorate_gossip::pool::SavedState;
+use quorate_base::{Host, Network};
 
 use super::data_directory::{gossip_directory, has_log};
 use super::recovery::Recovery;
 use quorate_config::Settings;
-use quorate_config::settings::{Mode, PortsNeeded};
-
-/// Well above the size of gossip's list of members.
-const MEMBERS_BYTES_MAX: usize = 1 << 20;
+use quorate_config::settings::{Mode, Openness, PortsNeeded, remembers_members};
 
 /// The host for calls to other nodes, which leave from `bind_addr`. Servers and firewalls know an agent by that address.
 pub(super) fn calling_host(settings: &Settings, host: &Host) -> Host {
@@ -43,7 +38,8 @@ impl ClusterPorts {
     /// Decides whether the ports are used. Call it once the ports for clients are open, since those take precedence.
     pub(super) fn open(settings: &Settings, host: &Host, directory: &Path) -> anyhow::Result<Self> {
         let ports = Self::choose(settings, &calling_host(settings, host), directory);
-        if let (Some(reason), Mode::Disk(directory)) = (&ports.closed, &settings.mode) {
+        let alone = (settings.openness == Openness::Alone).then_some("it has neither bind_addr nor retry_join");
+        if let (Some(reason), Mode::Disk(directory)) = (ports.closed.as_deref().or(alone), &settings.mode) {
             // If the log can't be read, the node's start says why.
             let has_others = Recovery::new(directory).is_ok_and(|recovery| !recovery.plan.dropped.is_empty());
             anyhow::ensure!(
@@ -59,7 +55,9 @@ impl ClusterPorts {
         let closed = |reason| Self { network: Arc::new(Closed), is_self_sufficient: true, closed: Some(reason) };
         let (is_gossip_set, is_server_set) = match settings.cluster.ports {
             PortsNeeded::Disabled => return closed("ports.server or ports.serf_lan is disabled".to_owned()),
-            PortsNeeded::IfJoined { is_gossip_set, is_server_set } if !remembers_others(host, directory) => {
+            PortsNeeded::IfJoined { is_gossip_set, is_server_set }
+                if !remembers_members(&*host.disk, &gossip_directory(directory)) =>
+            {
                 (is_gossip_set, is_server_set)
             }
             PortsNeeded::IfJoined { .. } | PortsNeeded::Always => return plain(false),
@@ -80,15 +78,6 @@ impl ClusterPorts {
                 closed(format!("{address} can't be opened: {error}"))
             }
         }
-    }
-}
-
-/// Whether gossip knew other members before the restart. If in doubt, it did.
-fn remembers_others(host: &Host, directory: &Path) -> bool {
-    match text_file::read(&*host.disk, &gossip_directory(directory).join(MEMBERS_FILE), MEMBERS_BYTES_MAX) {
-        Ok(None) => false,
-        Ok(Some(text)) => !SavedState::from_text(&text).is_ok_and(|saved| saved.members.is_empty()),
-        Err(_) => true,
     }
 }
 

@@ -11,7 +11,7 @@ use quorate_config::{Settings, version};
 use quorate_consul_interop::{ConsulDatacenters, Interop};
 use quorate_consul_rpc::{ConsulPort, ConsulServers, PortSettings, Registrar, saved_auto_config};
 use quorate_node::extension::Migrations;
-use quorate_node::{Cluster, ClusterConfig, Config, Credential, Enrolment, Handle};
+use quorate_node::{Cluster, ClusterConfig, Config, Enrolment, Handle};
 use quorate_peer::Tls;
 use tracing::{info, warn};
 
@@ -89,11 +89,14 @@ fn port_settings(settings: &Settings, tls: &Arc<Tls>) -> PortSettings {
 
 /// Lets an agent get its certificate from Consul's servers too, or from what Consul's agent has left in this directory.
 pub(super) fn extend_enrolment(mut enrolment: Enrolment, directory: &Path) -> Enrolment {
+    if enrolment.joiner().is_some() {
+        return enrolment;
+    }
     let Enrolment { host, tls, datacenter, .. } = &enrolment;
     enrolment.fallback =
         Some(Arc::new(Registrar { host: host.clone(), tls: tls.clone(), datacenter: datacenter.clone() }));
     let saved = directory.join("auto-config.json");
-    if enrolment.credential != Credential::AgentToken
+    if !enrolment.credential.is_agent_token()
         && let Err(error) = inherit(&enrolment, &saved)
     {
         warn!(path = %saved.display(), %error, "what Consul's agent got by auto_config can't be used");

@@ -15,7 +15,7 @@ use quorate_config::settings::{Mode, SelfSigned};
 use quorate_config::introduced;
 
 /// Everything that an agent keeps in its data directory.
-const OWN_NAMES: [&str; 12] = [
+const OWN_NAMES: [&str; 13] = [
     "acl-tokens.json",
     "adopted",
     "agent",
@@ -25,6 +25,7 @@ const OWN_NAMES: [&str; 12] = [
     introduced::DIRECTORY,
     quorate_node::LAST_BACKUP_FILE,
     "last-seen",
+    quorate_cli::MANAGEMENT_TOKEN_FILE,
     "node-id",
     "raft",
     SelfSigned::DIRECTORY,

@@ -9,7 +9,7 @@ use quorate_base::Host;
 use quorate_http::tls::Tls;
 
 use super::identity::Identity;
-use super::{certificates, cluster, consul, failover, files, last_seen, lease, listening};
+use super::{certificates, cluster, consul, failover, files, gossip_key, joining, last_seen, lease, listening};
 use quorate_config::settings::{HttpSettings, Mode};
 use quorate_config::{ConfigError, Purpose, Settings};
 
@@ -21,10 +21,17 @@ pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<Vec<String>
     if purpose == Purpose::Start && settings.is_sole_server() {
         review.warnings.extend(review.error.take());
     }
+    let key = gossip_key::check(settings).map(|warning| review.warnings.extend(warning));
     if purpose == Purpose::Start {
         review.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     }
+    // The machine that validates the files may not be the one that has the data directory.
+    let open = joining::check_openness(settings).or_else(|problem| match purpose {
+        Purpose::Validate => Ok(review.warnings.push(format!("a new agent would not start: {problem}"))),
+        _ => Err(problem),
+    });
     let checked = [
+        open,
         check_http(&settings.http),
         check_grpc(settings),
         cluster::tls(settings, &Host::real()).map(drop),
@@ -37,6 +44,7 @@ pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<Vec<String>
         settings.failover.as_ref().map_or(Ok(()), failover::check),
         settings.lease.as_ref().map_or(Ok(()), |own| lease::Prepared::new(own, &Host::real()).map(drop)),
         check_data(settings),
+        key,
         consul::check(settings).map(|warnings| review.warnings.extend(warnings)),
         last_seen::check(settings),
     ];
@@ -94,8 +102,7 @@ fn check_data(settings: &Settings) -> anyhow::Result<()> {
     let Mode::Disk(directory) = &settings.mode else { return Ok(()) };
     Identity::of(settings, &Host::real(), directory)?;
     Identity::cluster(&Host::real(), directory)?;
-    cluster::kept_keys(settings)?;
-    Ok(())
+    joining::check_data(settings)
 }
 
 fn is_denied(error: &anyhow::Error) -> bool {

@@ -1,6 +1,6 @@
 //! The agent's startup sequence: steps that can fail come first, externally visible ones last.
 //!
-//! 0. a client agent takes over from Consul's, and waits for its first certificate if the servers issue it;
+//! 0. a client agent takes over from Consul's, and an agent waits for its first certificate if the servers issue it;
 //! 1. the ports and sockets are taken: a second server on the same machine then touches no data;
 //! 2. the data directory and the node's id;
 //! 3. the server itself, which reads its log, and the agent with what files define;
@@ -34,12 +34,12 @@ use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{
     Askers, banner, certificates, check_tls, cluster, config_entries, data_directory, events, exposure, failover,
-    files, grpc, last_seen, lease, listening, local, measure, open_files, peers_file, preflight, reload, self_signed,
-    telemetry,
+    files, gossip_key, grpc, joining, last_seen, lease, listening, local, measure, open_files, peers_file, preflight,
+    reload, self_signed, telemetry,
 };
 use crate::BUILD;
 use crate::logging::Log;
-use quorate_config::settings::Mode;
+use quorate_config::settings::{Mode, Openness};
 use quorate_config::version;
 use quorate_config::{Configuration, Purpose, Settings};
 
@@ -125,6 +125,9 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let Base { host, directory, metrics, .. } = &base;
 
     let (node, cluster, consul) = start_node(settings, &base, &ports, node_tls.clone()).await?;
+    if let Some(enrolled) = &enrolled {
+        joining::found(settings, &enrolled.enrolment, &node, directory, &log).await?;
+    }
     host.spawn(config_entries::bootstrap(node.clone(), settings.entries.bootstrap.clone()));
     register_metrics(metrics, &node, tls.clone(), &log);
     let check_thread = Arc::new(SideThread::new("checks"));
@@ -193,6 +196,9 @@ fn claim<'a>(settings: &'a Settings, adopted: Option<&Adopted>, log: &Log) -> an
     info!(version = version::QUORATE, revision = BUILD.revision, node = settings.node.name, %id, data = banner::data(settings), "starting");
     let metrics = Registry::new(host.wall.now_ms());
     let tokens = Tokens::load(&settings.acl, &host, &directory)?;
+    if let Some(token) = joining::membership(settings).and_then(|membership| membership.token()) {
+        tokens.in_use.set_issued(&token.exposed);
+    }
     Ok((Base { host, directory, id, metrics, tokens, needed_files, file_limit }, sockets))
 }
 
@@ -299,7 +305,10 @@ async fn prepare(
     let tls = cluster::tls(settings, &host)?;
     let enrolled = certificates::enrol(settings, &calling_host(settings, &host), &directory, tls.clone()).await?;
     let is_introduced = enrolled.as_ref().is_some_and(Enrolled::is_introduced);
-    let configuration = if is_introduced { reload::read().map_err(anyhow::Error::msg)? } else { configuration };
+    let mut configuration = if is_introduced { reload::read().map_err(anyhow::Error::msg)? } else { configuration };
+    if joining::membership(&configuration.settings).is_some_and(|membership| membership.is_founding()) {
+        configuration.settings.cluster.servers_expected = 1;
+    }
     Ok((configuration, tls, enrolled))
 }
 
@@ -335,11 +344,15 @@ async fn start_node(
         Consul::start_node(settings, config, cluster, calling_host(settings, host), &listening).await?;
     node.set_request_limits(settings.request_limits);
     last_seen::start(settings, &node);
+    gossip_key::record(settings, host)?;
     if let Some(reason) = &ports.closed {
         warn!(
             "{reason}; this server runs on its own, and no other node can join it without free ports in \
              ports.server and ports.serf_lan"
         );
+    }
+    if settings.openness == Openness::Alone && !settings.is_dev {
+        info!("this server was given no address and no peers, so no other machine can join it; -init makes a cluster");
     }
     if has_log {
         host.spawn(say_what_was_recovered(node.clone()));

@@ -36,7 +36,8 @@ fn a_different_spelling_gets_around_no_rule() {
         assert!(token.allows(resource, Access::Read, "öl") && !token.allows(resource, Access::Read, "DB"));
         assert!(!token.allows_all_under(resource, Access::Write, "D"));
     }
-    let token = token([r#"service "web" { policy = "write" } key_prefix "" { policy = "read" } key "a" { policy = "deny" }"#]);
+    let token =
+        token([r#"service "web" { policy = "write" } key_prefix "" { policy = "read" } key "a" { policy = "deny" }"#]);
     assert!(!token.allows(Resource::Service, Access::Read, "Web"));
     assert!(token.allows(Resource::Key, Access::Read, "A"));
 }

@@ -253,10 +253,7 @@ async fn errors_show_no_credentials() {
             json!({"HTTP": format!("http://u:secret@{closed}/?key=secret")}),
             format!("Get \"http://{closed}/\": dial tcp {closed}: connect: connection refused"),
         ),
-        (
-            json!({"HTTP": "http://u:sec/ret@127.0.0.1/"}),
-            "the URL is not valid: invalid port after host".to_owned(),
-        ),
+        (json!({"HTTP": "http://u:sec/ret@127.0.0.1/"}), "the URL is not valid: invalid port after host".to_owned()),
         (
             json!({"HTTP": "http://127.0.0.1:99999/"}),
             "Get \"http://127.0.0.1:99999/\": dial tcp: address 99999: invalid port".to_owned(),

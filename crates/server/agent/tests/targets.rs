@@ -116,8 +116,7 @@ async fn http_sends_what_is_defined_and_keeps_the_end_of_the_answer() {
         r#"{{"Name":"c","HTTP":"http://me:pw@{at}/echo","Method":"PUT","Body":"b","Header":{{"X":["y"],"Host":["other"]}},"Interval":"1s"}}"#
     );
     let result = run(&json).await;
-    let output =
-        format!("HTTP PUT http://{at}/echo: 200 OK Output: PUT Consul Health Check y other Basic bWU6cHc= b");
+    let output = format!("HTTP PUT http://{at}/echo: 200 OK Output: PUT Consul Health Check y other Basic bWU6cHc= b");
     assert_result(&result, Passing, &output);
     let url = format!("http://{at}/large");
     let result = run(&format!(r#"{{"Name":"c","HTTP":"{url}","OutputMaxSize":5,"Interval":"1s"}}"#)).await;

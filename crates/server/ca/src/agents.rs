@@ -22,6 +22,8 @@ const UNCOMPRESSED: u8 = 4;
 
 /// The common name in the certificates of client agents.
 const AGENT_NAME: &str = "Quorate client agent";
+/// The common name in the certificates of nodes that have joined with a token.
+const NODE_NAME: &str = "Quorate node";
 
 /// When a certificate is valid, in milliseconds since the Unix epoch. Certificates count whole seconds.
 pub type Validity = Range<u64>;
@@ -44,16 +46,23 @@ pub fn create_root(serial: Uuid, valid_ms: Validity, server_name: &str) -> Resul
 }
 
 /// The certificate of a client agent, in PEM. Its names must have been checked.
-pub fn sign(
+pub fn sign(ca: (&str, &Secret), applicant: &Applicant, serial: Uuid, valid_ms: Validity) -> Result<String, Error> {
+    sign_leaf(ca, applicant, None, serial, valid_ms)
+}
+
+/// Signs for a node. One that has joined with a token has an `id`, which follows its name.
+pub(crate) fn sign_leaf(
     (root, key): (&str, &Secret),
     applicant: &Applicant,
+    id: Option<&str>,
     serial: Uuid,
     valid_ms: Validity,
 ) -> Result<String, Error> {
     let Applicant { names, public_key, .. } = applicant;
     let public_key = &key_info(public_key).ok_or_else(|| Error::unusable("the key", "it is not a point on P-256"))?;
     // Some programs take a common name for a host name, and a node may be called anything.
-    let name = template::name(&[(ORGANIZATIONAL_UNIT, &*names.node), (COMMON_NAME, AGENT_NAME)]);
+    let units = [&*names.node].into_iter().chain(id).map(|unit| (ORGANIZATIONAL_UNIT, unit));
+    let name = template::name(&Vec::from_iter(units.chain([(COMMON_NAME, id.map_or(AGENT_NAME, |_| NODE_NAME))])));
     let subject = Party { name: &name, key_id: &key_id(public_key) };
     let names = &host_names(&names.all_dns_names(), &names.all_ip_addresses())?;
     Template { serial: Some(serial.as_u128()), subject, public_key, names, profile: Profile::Agent, valid_ms }

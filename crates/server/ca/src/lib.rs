@@ -14,7 +14,9 @@
 
 pub mod agents;
 mod certificate;
+pub mod cluster;
 mod error;
+mod join_token;
 mod key;
 pub mod primary;
 mod request;
@@ -31,6 +33,7 @@ mod text;
 
 pub use self::certificate::Certificate;
 pub use self::error::Error;
+pub use self::join_token::{InitSecret, Invitation, MalformedToken};
 pub use self::key::{Key, KeyKind};
 pub use self::request::SigningRequest;
 pub use self::requested::Requested;

@@ -144,6 +144,7 @@ impl Code {
             | Self::ServerStalled
             | Self::CertificateExpired
             | Self::CertificateNearlyExpired
+            | Self::GossipUnencrypted
             | Self::AnyoneCanRunCommands
             | Self::AnyoneCanReadSecrets => Severity::Critical,
             Self::ServerUnreachable
@@ -170,7 +171,6 @@ impl Code {
             | Self::InvalidPolicy
             | Self::InvalidAuthMethod
             | Self::InvalidBindingRule
-            | Self::GossipUnencrypted
             | Self::TlsUnverified
             | Self::NoBackup
             | Self::BackupOld

@@ -9,8 +9,7 @@ use crate::intentions::http;
 use crate::kinds::Kind;
 use crate::lookup::Lookup;
 use crate::model::{
-    Action, Extension, Mesh, ProxyDefaults, ServiceDefaults, ServiceIntentions, Source,
-    TerminatingGateway,
+    Action, Extension, Mesh, ProxyDefaults, ServiceDefaults, ServiceIntentions, Source, TerminatingGateway,
 };
 
 /// A warning must fit into a header. So it lists only this many names, and this much of each.

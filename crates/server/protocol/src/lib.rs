@@ -47,7 +47,9 @@ mod upgrade;
 pub mod validate;
 
 pub use caller::Caller;
-pub use certificates::{Applicant, CertificateNames, Grant, LocalKey};
+pub use certificates::{
+    Applicant, Application, CertificateNames, ClusterAccess, ClusterOverview, Founding, Grant, LocalKey, NewJoinToken,
+};
 pub use config::{Configured, Revert, Site};
 pub use doctor::DoctorReply;
 pub use dry_run::{DRY_RUN_CHANGES_MAX, DryRun, EntryKind, PlannedChange};

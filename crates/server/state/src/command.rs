@@ -9,7 +9,7 @@ use crate::history::{self, Author};
 use crate::record::Record;
 use crate::{
     AclOperation, Autopilot, BuiltInCa, Check, ConfigChange, FederationOperation, Format, Index, Key, Node,
-    NodeCoordinate, Phase, PreparedQuery, Service, ServiceCa, Session, SessionId, parse_id,
+    NodeCoordinate, Phase, PreparedQuery, RosterOperation, Service, ServiceCa, Session, SessionId, parse_id,
 };
 
 /// One entry of the log.
@@ -96,6 +96,8 @@ pub enum Operation {
     SetManualIps(String, Vec<IpAddr>),
     /// Change the history, or take a change back. Exists since format 16. Answered with [`crate::Response::Done`].
     History(Box<history::Operation>),
+    /// Change who belongs to the cluster. Exists since format 19. Answered with [`crate::Response::Done`].
+    Roster(Box<RosterOperation>),
 }
 
 /// A step of a [migration](crate::Migration). All but those of a restore begin the next epoch.

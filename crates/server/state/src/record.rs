@@ -43,6 +43,8 @@ pub enum Record {
     Query(Arc<PreparedQuery>),
     /// The built-in certificate authority. Exists since format 5.
     Ca(Arc<BuiltInCa>),
+    /// The nodes that have joined with a token. Exists since format 19.
+    Roster(Arc<crate::Roster>),
     /// A token, a policy, a role, an auth method or a binding rule. Exists since format 5, like the next.
     Acl(AclEntry),
     /// The index at which the ACL system was last bootstrapped.
@@ -90,7 +92,10 @@ pub type Format = u8;
 pub const FORMAT_FIRST: Format = 1;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 18;
+pub const FORMAT_NEWEST: Format = 19;
+
+/// The first format in which nodes join with tokens.
+pub const FORMAT_OF_JOINING: Format = 19;
 
 /// The first format in which changes are recorded.
 pub const FORMAT_OF_HISTORY: Format = 16;

@@ -28,6 +28,7 @@ impl State {
             queries,
             acl,
             ca,
+            roster,
             documents,
             federated,
             config,
@@ -51,6 +52,7 @@ impl State {
             .chain(acl.iter().map(Record::Acl))
             .chain(acl.bootstrapped.map(Record::AclBootstrap))
             .chain(ca.iter().cloned().map(Record::Ca))
+            .chain(roster.iter().cloned().map(Record::Roster))
             .chain(documents.contents.iter().map(|(key, content)| Record::Document(key.clone(), content.clone())))
             .chain(documents.changed.map(Record::DocumentsChanged))
             .chain(federated.records().map(|record| Record::Federation(Box::new(record))))
@@ -165,6 +167,7 @@ impl StateBuilder {
             Record::Migration(saved) => state.migration = Some(saved),
             Record::History(record) => Arc::make_mut(state.history.get_or_insert_default()).load(*record),
             Record::Ca(saved) => state.ca = Some(saved),
+            Record::Roster(saved) => state.roster = Some(saved),
             Record::Document(key, content) => drop(state.documents.contents.insert(key, content)),
             Record::DocumentsChanged(index) => state.documents.changed = Some(index),
             Record::Federation(record) => Arc::make_mut(&mut state.federated).push(*record),
@@ -258,6 +261,7 @@ fn carried_index(record: &Record) -> Index {
         | Record::Staging(..)
         | Record::Staged(_)
         | Record::Ca(_)
+        | Record::Roster(_)
         | Record::Migration(_)
         | Record::History(_)
         | Record::LastVirtualIp(_)

@@ -15,7 +15,7 @@ use crate::marks::Marks;
 use crate::tables::{
     Acl, Catalog, Config, Coordinates, Documents, Federated, Keys, Queries, Sessions, Table, VirtualIps,
 };
-use crate::{Autopilot, BuiltInCa, Format, Header, Index, Key, Migration, ServiceCa};
+use crate::{Autopilot, BuiltInCa, Format, Header, Index, Key, Migration, Roster, ServiceCa};
 
 /// The replicated data. Cloning it increments some twenty reference counts; all entries are shared.
 #[derive(Clone, Debug, Default)]
@@ -32,6 +32,8 @@ pub struct State {
     pub(crate) acl: Arc<Acl>,
     /// `None` until a client agent has asked for a certificate.
     pub(crate) ca: Option<Arc<BuiltInCa>>,
+    /// `None` unless nodes join with tokens.
+    pub(crate) roster: Option<Arc<Roster>>,
     pub(crate) documents: Documents,
     pub(crate) federated: Arc<Federated>,
     pub(crate) config: Config,
@@ -62,6 +64,7 @@ impl PartialEq for State {
             && self.queries == other.queries
             && self.acl == other.acl
             && self.ca == other.ca
+            && self.roster == other.roster
             && self.documents == other.documents
             && self.federated == other.federated
             && self.config == other.config
@@ -108,6 +111,11 @@ impl State {
     /// The built-in certificate authority, if there is one yet.
     pub fn ca(&self) -> Option<&Arc<BuiltInCa>> {
         self.ca.as_ref()
+    }
+
+    /// Who belongs to the cluster, if nodes join it with tokens.
+    pub fn roster(&self) -> Option<&Arc<Roster>> {
+        self.roster.as_ref()
     }
 
     /// The certificate authority of services, if there is one yet.

@@ -12,7 +12,7 @@ use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
 use tokio::sync::Mutex as Turn;
 
-use super::settings::StartError;
+use super::settings::{Settings, StartError};
 use crate::keyring::{FILE, Key, Keyring, KeyringError};
 use crate::wire::message::Name;
 use crate::wire::serf::{KeyAnswer, Question};
@@ -21,27 +21,41 @@ use crate::wire::serf::{KeyAnswer, Question};
 pub(super) struct Keys {
     current: Mutex<Arc<Keyring>>,
     directory: Option<PathBuf>,
+    /// See [`Settings::manages_keys`].
+    is_managed: bool,
     /// Changes happen one after the other.
     turn: Turn<()>,
 }
 
 impl Keys {
-    /// Loads the keys of `directory`. If there are none, it starts with `first`.
-    pub(super) fn load(host: &Host, directory: Option<PathBuf>, first: Option<Keyring>) -> Result<Self, StartError> {
+    /// Loads the keys that were kept. If there are none, it starts with those in the settings.
+    pub(super) fn load(host: &Host, settings: &Settings) -> Result<Self, StartError> {
+        let is_managed = settings.manages_keys;
+        let directory = settings.directory.clone().filter(|_| settings.keeps_keys && !is_managed);
+        let first = Keyring::of(settings.key.iter().flat_map(|key| [key].into_iter().chain(&settings.other_keys)));
         let keyring = match &directory {
             Some(directory) => load_or_create(host, directory, first)
                 .map_err(|error| StartError::Keys { file: directory.join(FILE), error })?,
-            None => first.unwrap_or_default(),
+            None => first,
         };
-        Ok(Self { current: Mutex::new(Arc::new(keyring)), directory, turn: Turn::default() })
+        Ok(Self { current: Mutex::new(Arc::new(keyring)), directory, is_managed, turn: Turn::default() })
     }
 
     pub(super) fn current(&self) -> Arc<Keyring> {
         self.current.lock().or_abort().clone()
     }
 
+    pub(super) fn replace(&self, keyring: Keyring) {
+        *self.current.lock().or_abort() = Arc::new(keyring);
+    }
+
     /// Does what a member asks for.
     pub(super) async fn answer(&self, host: &Host, question: Question, key: Option<Key>) -> KeyAnswer {
+        // A node that was removed still has the old key, and must not learn the new one.
+        if self.is_managed {
+            let message = "the servers manage the gossip key; use quorate cluster rotate".to_owned();
+            return KeyAnswer { message, ..KeyAnswer::default() };
+        }
         if self.current().is_empty() {
             let message = "this member does not encrypt gossip; start it with a key first".to_owned();
             return KeyAnswer { message, ..KeyAnswer::default() };
@@ -79,21 +93,14 @@ impl Keys {
     }
 }
 
-fn load_or_create(host: &Host, directory: &Path, first: Option<Keyring>) -> io::Result<Keyring> {
-    match (Keyring::load(&*host.disk, directory)?, first) {
-        (Some(keyring), first) => {
-            if first.as_ref().and_then(Keyring::primary).is_some_and(|first| !keyring.keys().contains(first)) {
-                let file = directory.join(FILE);
-                tracing::warn!("the configured gossip key is ignored, because {} has different ones", file.display());
-            }
-            Ok(keyring)
-        }
-        (None, Some(keyring)) => {
-            keyring.save(&*host.disk, directory)?;
-            Ok(keyring)
-        }
-        (None, None) => Ok(Keyring::default()),
+fn load_or_create(host: &Host, directory: &Path, first: Keyring) -> io::Result<Keyring> {
+    if let Some(keyring) = Keyring::load(&*host.disk, directory)? {
+        return Ok(keyring);
     }
+    if !first.is_empty() {
+        first.save(&*host.disk, directory)?;
+    }
+    Ok(first)
 }
 
 /// The members' responses to a request to list or change keys.

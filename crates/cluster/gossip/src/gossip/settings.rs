@@ -31,6 +31,9 @@ pub struct Settings {
     pub directory: Option<PathBuf>,
     /// Whether the keys are kept there, too. If not, `key` is used at each start.
     pub keeps_keys: bool,
+    /// Whether the owner [replaces the keys](crate::Gossip::replace_keys) by a different way. Other members can then neither
+    /// list nor change them.
+    pub manages_keys: bool,
     /// Message framing options, which all members must agree on.
     pub options: Options,
     /// How it watches the others, and how long it remembers them.
@@ -51,6 +54,7 @@ impl Settings {
             other_keys: Vec::new(),
             directory: None,
             keeps_keys: true,
+            manages_keys: false,
             options: Options::default(),
             config: Config::default(),
             metrics: Registry::default(),

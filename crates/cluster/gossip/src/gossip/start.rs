@@ -19,7 +19,6 @@ use super::saving;
 use super::settings::{Settings, StartError};
 use super::shared::{Shared, WARNING_INTERVAL};
 use super::totals;
-use crate::keyring::Keyring;
 use crate::pool::{Candidate, Identity, Pool, SavedState};
 
 /// How many events are buffered per subscriber. Beyond that, the oldest are lost and counted.
@@ -32,7 +31,7 @@ const ANSWERING_MAX: usize = 64;
 const PORTS_TRIED_MAX: usize = 16;
 
 pub(super) fn start(host: &Host, settings: Settings, owner: Arc<dyn Owner>) -> Result<Arc<Shared>, StartError> {
-    let keys = Keys::load(host, settings.directory.clone().filter(|_| settings.keeps_keys), first_keys(&settings))?;
+    let keys = Keys::load(host, &settings)?;
     let saved = settings.directory.as_ref().map_or_else(SavedState::default, |directory| saving::load(host, directory));
     let (socket, listener, bound) = listen(host, settings.bind)?;
     let address = advertised(bound, settings.advertise)?;
@@ -76,13 +75,6 @@ pub(super) fn start(host: &Host, settings: Settings, owner: Arc<dyn Owner>) -> R
         host.spawn(saving::keep(shared.clone(), directory, shared.is_stopped.subscribe()));
     }
     Ok(shared)
-}
-
-fn first_keys(settings: &Settings) -> Option<Keyring> {
-    let mut keyring = Keyring::new(settings.key.clone()?);
-    // They come from a keyring, so they fit into one.
-    settings.other_keys.iter().for_each(|key| drop(keyring.install(key.clone())));
-    Some(keyring)
 }
 
 type Sockets = (Box<dyn Datagrams>, Box<dyn Listener>, SocketAddr);

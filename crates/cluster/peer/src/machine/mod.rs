@@ -60,6 +60,9 @@ pub(crate) enum Ended {
     /// The other side did not answer.
     #[error("the other side fell silent")]
     Silent,
+    /// The other side's certificate is no longer accepted.
+    #[error("the other side was removed from the cluster")]
+    Revoked,
     /// Nobody needed it any more.
     #[error("it was idle")]
     Idle,

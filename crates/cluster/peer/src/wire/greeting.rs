@@ -9,6 +9,8 @@
 //! 2 welcome    version: 1, calls in progress at most: 4, identity
 //! 3 denial     text
 //! 4 secured    -
+//! 5 challenge  random: 32
+//! 6 proofs     HMAC: 32, for each key
 //!
 //! identity     role: 1 (1 = server), id: 16, cluster: 16 (zeroes = none), datacenter: text, name: text
 //! text         length: 2, UTF-8
@@ -33,6 +35,16 @@ const HELLO: u8 = 1;
 const WELCOME: u8 = 2;
 const DENIAL: u8 = 3;
 const SECURED: u8 = 4;
+const CHALLENGE: u8 = 5;
+const PROOFS: u8 = 6;
+
+/// The most proofs that count: one for each key of two full keyrings.
+const PROOFS_MAX: usize = 32;
+
+/// Random bytes that a caller must sign.
+pub type Challenge = [u8; 32];
+/// Their HMAC with one key.
+pub type Proof = [u8; 32];
 
 const SERVER: u8 = 1;
 const CLIENT: u8 = 2;
@@ -62,6 +74,10 @@ pub enum Greeting {
     Denial(String),
     /// The server is ready for the TLS handshake.
     Secured,
+    /// The server wants proof of a [secret](crate::SharedSecret) before it welcomes the caller.
+    Challenge(Challenge),
+    /// The caller's answer to that.
+    Proofs(Vec<Proof>),
 }
 
 /// The beginning of a greeting: its kind and the length of its fields.
@@ -76,7 +92,7 @@ impl GreetingHead {
     /// Reads it.
     pub fn read([kind, low, high]: [u8; GREETING_HEAD_BYTES]) -> Result<Self, Malformed> {
         let length = usize::from(u16::from_le_bytes([low, high]));
-        if !(HELLO..=SECURED).contains(&kind) {
+        if !(HELLO..=PROOFS).contains(&kind) {
             return Err(Malformed("something other than a greeting"));
         }
         if length > GREETING_BYTES_MAX {
@@ -107,6 +123,14 @@ impl Greeting {
                 DENIAL
             }
             Self::Secured => SECURED,
+            Self::Challenge(challenge) => {
+                fields.extend(challenge);
+                CHALLENGE
+            }
+            Self::Proofs(proofs) => {
+                fields.extend(proofs.iter().take(PROOFS_MAX).flatten());
+                PROOFS
+            }
         };
         let mut bytes = vec![kind];
         put_length(fields.len(), &mut bytes);
@@ -132,6 +156,8 @@ impl Greeting {
                 let text = fields.text()?.replace(char::is_control, " ");
                 Ok(Self::Denial(text))
             }
+            CHALLENGE => Ok(Self::Challenge(fields.take()?)),
+            PROOFS => Ok(Self::Proofs(fields.0.as_chunks().0.iter().take(PROOFS_MAX).copied().collect())),
             _ => Ok(Self::Secured),
         }
     }
@@ -218,6 +244,8 @@ mod tests {
                 Greeting::Welcome { version, calls_max, identity },
                 Greeting::Denial(text),
                 Greeting::Secured,
+                Greeting::Challenge([version; 32]),
+                Greeting::Proofs(vec![[version; 32]; 2]),
             ];
             for greeting in greetings {
                 prop_assert_eq!(read(&greeting.bytes()), Ok(greeting));
@@ -225,7 +253,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_read_or_refused(kind in 0u8..6, fields: Vec<u8>) {
+        fn any_bytes_are_read_or_refused(kind in 0u8..8, fields: Vec<u8>) {
             let mut bytes = vec![kind];
             put_length(fields.len(), &mut bytes);
             bytes.extend(fields);

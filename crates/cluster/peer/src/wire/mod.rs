@@ -5,15 +5,15 @@
 //! [`PROTOCOL`]. So one port serves plain and TLS connections, and a side that disagrees about TLS can send a readable
 //! error.
 //!
-//! The caller then says [`Greeting::Hello`] and the server [`Greeting::Welcome`] or [`Greeting::Denial`]. Later
-//! versions may add fields to the end of each; these are ignored. After that there are only [`Frame`]s, as the agreed
+//! The caller then says [`Greeting::Hello`] and the server [`Greeting::Welcome`] or [`Greeting::Denial`], perhaps
+//! after a [`Greeting::Challenge`]. Later versions may add fields to the end of each; these are ignored. After that there are only [`Frame`]s, as the agreed
 //! version defines them. Numbers are little-endian.
 
 mod frame;
 mod greeting;
 
 pub use frame::{Frame, Opening};
-pub use greeting::{GREETING_BYTES_MAX, GREETING_HEAD_BYTES, Greeting, GreetingHead};
+pub use greeting::{Challenge, GREETING_BYTES_MAX, GREETING_HEAD_BYTES, Greeting, GreetingHead, Proof};
 
 /// The first byte of a connection between nodes.
 pub const PROTOCOL: u8 = b'Q';

@@ -28,6 +28,7 @@ pub(crate) async fn propose(call: &Call, operation: &Operation) -> Result<Reply,
         // Servers propose these for themselves.
         Operation::Reap(_)
         | Operation::ActivateFormat(_)
+        | Operation::Roster(_)
         | Operation::SetCa(_)
         | Operation::Acl(_)
         | Operation::Documents(_)

@@ -181,6 +181,11 @@ pub(super) const REMOVE_PEER: &[Parameter] =
     &[text("id", "The server's id."), text("address", "Its address, as `IP:PORT`.")];
 pub(super) const TRANSFER: &[Parameter] = &[text("id", "The id of the next leader; by default the leader chooses.")];
 pub(super) const WRITE_AUTOPILOT: &[Parameter] = &[number("cas", "Writes only if this is their `ModifyIndex`.")];
+pub(super) const JOIN_TOKEN: &[Parameter] = &[
+    flag("server", "Makes a token for servers, instead of client agents."),
+    Parameter::new("ttl", Kind::Duration, "How long it lasts; `1h` by default, and a year at most."),
+    number("uses", "How many nodes may use it; by default one server, or any number of client agents."),
+];
 pub(super) const PROMOTE: &[Parameter] =
     &[flag("force", "Doesn't wait for the old primary. Changes that were not copied yet are lost.")];
 pub(super) const REPLICATE: &[Parameter] = &[text("owner", "The datacenter that writes the keys.").required()];

@@ -17,8 +17,8 @@ use super::{
     doctor, envoys, explain_connection, explain_dns, failover, grid, history, inspect, migration, openapi,
 };
 use super::{
-    authorize, autopilot, ca, catalog, config, coordinate, event, health, intentions, keyring, kv, pool, query, raft,
-    service_ca, session, snapshot, status, summary, txn, upgrade,
+    authorize, autopilot, ca, catalog, cluster, config, coordinate, event, health, intentions, keyring, kv, pool,
+    query, raft, service_ca, session, snapshot, status, summary, txn, upgrade,
 };
 use crate::query::declared::Group::{Blocking, Consistency, Datacenter, Discovery};
 
@@ -89,6 +89,10 @@ const SERVED: &[Entry] = &[
     // Our own.
     ("/v1/operator/ca/roots", &[get(Nothing, ca::ROOTS).in_datacenter()]),
     ("/v1/operator/ca/rotate", &[post(To(Operator, Write), ca::ROTATE).in_datacenter()]),
+    ("/v1/operator/cluster", &[get(To(Operator, Read), run!(cluster::overview)).refusing(&["dc"])]),
+    ("/v1/operator/cluster/node/", &[delete(To(Operator, Write), run!(cluster::remove_node))]),
+    ("/v1/operator/cluster/token", &[put(To(Acl, Write), run!(cluster::create_token)).with(takes::JOIN_TOKEN)]),
+    ("/v1/operator/cluster/token/", &[delete(To(Operator, Write), run!(cluster::revoke_token))]),
     ("/v1/operator/datacenters", &[get(To(Operator, Read), run!(datacenters::list)).in_datacenter()]),
     (
         "/v1/operator/datacenters/accept",

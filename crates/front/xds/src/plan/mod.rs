@@ -113,7 +113,6 @@ impl Registration {
     }
 }
 
-
 /// A sidecar or a gateway, and what all parts of its plan need.
 struct Proxy<'a> {
     registration: &'a Service,

@@ -1,5 +1,6 @@
 //! Makes a client from flags and environment.
 
+use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -7,12 +8,16 @@ use quorate_api::client::{Address, AddressError, Client, ClientSettings, Consist
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
+use super::MANAGEMENT_TOKEN_FILE;
 use super::output::Failure;
 use crate::flags::{AgentFlags, HttpFlags, TenantFlags, TlsFlags, go_bool};
 use quorate_config::input;
 
 /// How long an agent may take to answer before the next one is tried.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// That of the package.
+const USUAL_DATA_DIRECTORY: &str = "/var/lib/quorate";
 
 const FAILED: &str = "Error connecting to Consul agent";
 
@@ -27,10 +32,22 @@ pub(super) async fn connect(flags: &HttpFlags, tenant: Option<&TenantFlags>) -> 
 
 /// Connects, unless a flag is about TLS and the token would go out in the clear.
 async fn client(flags: &HttpFlags, tenant: Option<&TenantFlags>) -> Result<Client, Failure> {
-    let client = connect(flags, tenant).await?;
+    let connected = async { first_that_answers(clients(flags, tenant, |it| use_own_token(flags, it))?).await };
+    let client = connected.await.map_err(Failure::of(FAILED))?;
     match flags.tls.first_given().filter(|_| !client.address().is_tls()) {
         Some(flag) => Err(Failure::of(FAILED)(format_args!("-{flag} works only with an address that has https://"))),
         None => Ok(client),
+    }
+}
+
+/// On a cluster's first server, root needs no token of its own. The file's token is sent to no other address, and an
+/// empty token is one that went missing.
+fn use_own_token(flags: &HttpFlags, settings: &mut ClientSettings) {
+    let has_flag = [&flags.http_addr, &flags.token, &flags.token_file].iter().any(|flag| flag.is_some());
+    let variables = ["CONSUL_HTTP_ADDR", "CONSUL_HTTP_TOKEN", "CONSUL_HTTP_TOKEN_FILE"];
+    if !has_flag && !flags.ignores_token_variables && variables.iter().all(|name| std::env::var_os(name).is_none()) {
+        let file = Path::new(USUAL_DATA_DIRECTORY).join(MANAGEMENT_TOKEN_FILE);
+        settings.token = input::trim(&input::read(file).unwrap_or_default()).to_owned();
     }
 }
 

@@ -4,6 +4,7 @@ mod acl;
 mod agent_control;
 mod autopilot;
 mod catalog;
+mod cluster;
 mod completion;
 mod config;
 mod connect;
@@ -47,6 +48,7 @@ mod snapshot;
 mod snapshot_agent;
 mod snapshot_decode;
 mod snapshot_inspect;
+mod systemd;
 mod tls;
 mod upgrade;
 mod usage;
@@ -54,6 +56,7 @@ mod validate;
 mod version;
 mod watch;
 
+pub use self::cluster::{MANAGEMENT_TOKEN_FILE, Place};
 pub(crate) use self::demo::end_with_demo;
 pub(crate) use self::output::{Failure, print_block};
 use crate::agent::Agent;
@@ -93,6 +96,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Catalog(CatalogCommand::Datacenters(flags)) => catalog::datacenters(flags).await,
         Command::Catalog(CatalogCommand::Nodes(flags)) => catalog::nodes(flags).await,
         Command::Catalog(CatalogCommand::Services(flags)) => catalog::services(flags).await,
+        Command::Cluster(command) => Box::pin(cluster::run(command, agent)).await,
         Command::Completion(flags) => completion::completion(&flags),
         Command::Config(command) => config::run(command).await,
         Command::Connect(ConnectCommand::Ca(command)) => connect_ca::run(*command).await,

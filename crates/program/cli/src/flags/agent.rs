@@ -45,7 +45,10 @@ const TABLE: &[Row] = &[
     ("grpc-port", "ports.grpc", "The port on which Envoy gets its configuration; default none, or 8502 with -dev."),
     ("http-port", "ports.http", "The HTTP port; default 8500, -1 to disable"),
     ("https-port", "ports.https", "The HTTPS port; default none"),
+    ("init", "init.enabled", "With -server: make a new secure cluster, and print the commands that join it"),
+    ("insecure", "insecure", "Start even if any machine that reaches this one can join the cluster; default QUORATE_INSECURE"),
     ("join", "start_join", "A member to join, HOST[:PORT]; may be repeated. If none can be reached at the start, the agent stops"),
+    ("join-token", "join_token", "The token with which to join the cluster at -retry-join; default QUORATE_JOIN_TOKEN"),
     ("join-wan", "start_join_wan", "The same as -retry-join-wan"),
     ("log-file", "log_file", "Also log to this file; a name that ends in / is a directory"),
     ("log-json", "log_json", "Log JSON"),
@@ -91,8 +94,8 @@ const HELP_WIDTH: usize = 100;
 
 /// The end of the help: an example, and the flags that are not served.
 pub(super) fn after_help() -> String {
-    let mut help = "Examples: quorate agent -server -bootstrap-expect=1 -data-dir=/var/lib/quorate\n          \
-        quorate agent -retry-join=10.0.0.5 -data-dir=/var/lib/quorate\n\n\
+    let mut help = "Examples: quorate agent -server -init -data-dir=/var/lib/quorate\n          \
+        quorate agent -retry-join=10.0.0.5 -join-token=TOKEN -data-dir=/var/lib/quorate\n\n\
         These flags of Consul are not served. The agent refuses them, unless their value changes nothing:\n"
         .to_owned();
     let mut width = 0;

@@ -6,6 +6,7 @@
 
 mod acl;
 mod agent;
+mod cluster;
 mod commands;
 mod connect;
 mod connect_ca;
@@ -38,6 +39,7 @@ use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 pub(crate) use self::acl::*;
 use self::agent::StartFlags;
+pub(crate) use self::cluster::*;
 pub(crate) use self::commands::*;
 pub(crate) use self::connect::*;
 pub(crate) use self::connect_ca::*;
@@ -92,6 +94,9 @@ pub(crate) enum Command {
     /// Lists datacenters, nodes and services.
     #[command(subcommand, after_help = "Example: quorate catalog services")]
     Catalog(CatalogCommand),
+    /// Makes a secure cluster, and manages who belongs to it.
+    #[command(subcommand, after_help = "Example: sudo quorate cluster init")]
+    Cluster(ClusterCommand),
     /// Prints a completion script for your shell.
     #[command(after_help = "Example: source <(quorate completion bash)")]
     #[command(override_usage = "quorate completion bash|zsh|fish")]

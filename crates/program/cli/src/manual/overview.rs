@@ -13,7 +13,8 @@ const SYNTAX: &str = "Flags come after the command and before its arguments. `-f
     `quorate completion` a script that completes them in your shell.";
 
 const CONNECTION: &str = "Most commands send HTTP requests to an agent, by default to the one on this machine. A flag \
-    overrides its environment variable, but a token from a file overrides any other token. `HTTP_PROXY` has no effect.";
+    overrides its environment variable, but a token from a file overrides any other token. \
+    With neither an address nor a token, `/var/lib/quorate/management-token` is used if it can be read. `HTTP_PROXY` has no effect.";
 
 const TENANT: &str = "These are for scripts that were written for Consul Enterprise. Quorate's servers have only the \
     namespace and the partition `default`.";

@@ -56,7 +56,7 @@ pub const RELOADED: &[&str] = &[
 ];
 
 /// Keys that apply only when a cluster is formed: not even a restart applies a new value.
-const BOOTSTRAP: &[&str] = &["autopilot.", "bootstrap", "bootstrap_expect"];
+const BOOTSTRAP: &[&str] = &["autopilot.", "bootstrap", "bootstrap_expect", "init.", "join_token"];
 
 /// Whether a reload applies a key.
 pub fn is_reloaded(key: &str) -> bool {

@@ -2,9 +2,10 @@
 
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use quorate_cloud::join::Query;
-use quorate_node::Credential;
+use quorate_node::{Credential, Joiner};
 use quorate_protocol::{CertificateNames, DefaultPolicy};
 use quorate_state::Secret;
 use serde_json::{Map, Value};
@@ -13,8 +14,8 @@ use super::{AclSettings, ClusterSettings, Resolver};
 use crate::input;
 use crate::{introduced, network};
 
-const ASKS_WITH_TOKEN: &str = "auto_encrypt.tls";
-const ASKS_WITH_INTRO_TOKEN: &str = "auto_config.enabled";
+pub(super) const ASKS_WITH_TOKEN: &str = "auto_encrypt.tls";
+pub(super) const ASKS_WITH_INTRO_TOKEN: &str = "auto_config.enabled";
 pub(super) const ACCEPTS_TOKENS: &str = "auto_encrypt.allow_tls";
 pub(super) const ACCEPTS_INTRO_TOKENS: &str = "auto_config.authorization.enabled";
 
@@ -39,18 +40,27 @@ const METHOD_KEYS: [(&str, &str); 13] = [
 ];
 
 /// This agent's part in issuing certificates. By default it has none.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct CertificateSettings {
-    /// How this client agent gets its certificate from the servers, if it does.
+    /// How this agent gets its certificate from the servers, if it does.
     pub enrolment: Option<EnrolmentSettings>,
     /// Whether this server issues a first certificate to a client agent whose token may write its node.
     pub accepts_tokens: bool,
     /// Which intro tokens this server accepts, if any.
     pub introductions: Option<IntroductionSettings>,
+    /// How long the certificates last that this server issues.
+    pub lifetime: Duration,
 }
 
-/// How a client agent gets its certificate from the servers.
-#[derive(Clone, Debug, PartialEq)]
+impl CertificateSettings {
+    /// The node's way into its cluster, if that is joined with tokens.
+    pub fn joiner(&self) -> Option<&Joiner> {
+        if let Credential::Joining(joiner) = &self.enrolment.as_ref()?.credential { Some(joiner) } else { None }
+    }
+}
+
+/// How an agent gets its certificate from the servers.
+#[derive(Clone, Debug)]
 pub struct EnrolmentSettings {
     /// What it shows for the first one.
     pub credential: Credential,
@@ -82,7 +92,14 @@ impl Resolver<'_> {
         domain: &str,
         cluster: &ClusterSettings,
         acl: &AclSettings,
+        advertise: IpAddr,
     ) -> CertificateSettings {
+        let lifetime = self.certificate_lifetime();
+        if self.is_joined {
+            let enrolment = Some(self.joining(node, domain, cluster, advertise));
+            return CertificateSettings { enrolment, accepts_tokens: false, introductions: None, lifetime };
+        }
+        self.check_without_joining();
         self.check_roles();
         let is_closed = acl.enforced.as_ref().is_some_and(|acl| acl.default_policy == DefaultPolicy::Deny);
         if self.is_on(ACCEPTS_TOKENS) && !is_closed {
@@ -92,6 +109,7 @@ impl Resolver<'_> {
             enrolment: self.enrols().then(|| self.enrolment(node, domain, cluster)),
             accepts_tokens: self.is_on(ACCEPTS_TOKENS),
             introductions: self.is_on(ACCEPTS_INTRO_TOKENS).then(|| self.introductions()),
+            lifetime,
         }
     }
 
@@ -126,7 +144,7 @@ impl Resolver<'_> {
             (ASKS_WITH_INTRO_TOKEN, self.intro_token(), self.server_addresses(port), name_keys)
         } else {
             let name_keys = ["auto_encrypt.dns_san", "auto_encrypt.ip_san"];
-            (ASKS_WITH_TOKEN, Credential::AgentToken, self.servers_to_join(cluster, port), name_keys)
+            (ASKS_WITH_TOKEN, Credential::AgentToken, self.servers_to_join(cluster, Some(ASKS_WITH_TOKEN)), name_keys)
         };
         let [dns_key, ip_key] = name_keys;
         let names =
@@ -140,18 +158,20 @@ impl Resolver<'_> {
         EnrolmentSettings { credential, names, servers, clouds, takes_token: own_token.is_none() }
     }
 
-    fn ips(&self, path: &str) -> Vec<IpAddr> {
+    pub(super) fn ips(&self, path: &str) -> Vec<IpAddr> {
         let wrong = |text: &str| self.report_in(path, text, format_args!("{text:?} is not an IP address"));
         self.texts(path).iter().filter_map(|text| text.parse().map_err(|_| wrong(text)).ok()).collect()
     }
 
     /// As in Consul, servers are expected on the machines that this agent joins, at the port that it has for servers.
-    fn servers_to_join(&self, cluster: &ClusterSettings, port: u16) -> Vec<String> {
+    /// `asker` is the key that can't work without any.
+    pub(super) fn servers_to_join(&self, cluster: &ClusterSettings, asker: Option<&str>) -> Vec<String> {
+        let port = self.port("ports.server", 8300).unwrap_or_default();
         let members = cluster.start_join.iter().chain(&cluster.retry_join);
         let hosts = members.filter_map(|member| network::member_host_and_port(member, port));
         let servers: Vec<String> = hosts.map(|(host, _)| address((host, port))).collect();
-        if servers.is_empty() && cluster.clouds.is_empty() && self.is_clean() {
-            self.report(ASKS_WITH_TOKEN, "it needs servers to ask: retry_join");
+        if let Some(asker) = asker.filter(|_| servers.is_empty() && cluster.clouds.is_empty() && self.is_clean()) {
+            self.report(asker, "it needs servers to ask: retry_join");
         }
         servers
     }

@@ -71,9 +71,7 @@ impl Resolver<'_> {
 
     /// Without a key nothing is encrypted, whatever these keys demand.
     fn check_verification(&self) {
-        // The second is Consul's.
-        let has_keyring = ["gossip", "serf"].iter().any(|folder| self.has_stored(&format!("{folder}/{KEYRING_FILE}")));
-        if has_keyring || introduced::is_awaited(self.merged) {
+        if self.is_joined || self.has_stored_keyring() || introduced::is_awaited(self.merged) {
             return;
         }
         for entry in ["encrypt_verify_incoming", "encrypt_verify_outgoing"].iter().filter_map(|key| self.entry(key)) {
@@ -81,6 +79,11 @@ impl Resolver<'_> {
                 self.require(entry.key.path, "encrypt");
             }
         }
+    }
+
+    /// The second is Consul's.
+    pub(super) fn has_stored_keyring(&self) -> bool {
+        ["gossip", "serf"].iter().any(|folder| self.has_stored(&format!("{folder}/{KEYRING_FILE}")))
     }
 
     fn gossip_key(&self) -> Option<Key> {

@@ -11,7 +11,7 @@ use super::Resolver;
 use super::tls::{Culprits, explained};
 
 /// TLS between nodes. By default there is none.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeTls {
     /// This node's certificate and key files. Without them, other nodes can only connect in plaintext.
     certificate: Option<(PathBuf, PathBuf)>,
@@ -31,6 +31,8 @@ pub struct NodeTls {
     cipher_suites: Vec<CipherSuite>,
     /// How messages name the key of each file.
     culprits: Culprits,
+    /// Whether the certificates come from a cluster that is joined with tokens. All is verified then.
+    is_managed: bool,
 }
 
 impl NodeTls {
@@ -41,7 +43,7 @@ impl NodeTls {
 
     /// `verify_incoming`, `verify_outgoing` and `verify_server_hostname`.
     pub fn verifications(&self) -> [bool; 3] {
-        [self.verify_incoming, self.verify_outgoing, self.server_name.is_some()]
+        [self.verify_incoming, self.verify_outgoing, self.server_name.is_some()].map(|is_on| is_on || self.is_managed)
     }
 
     /// `tls_min_version`.
@@ -55,6 +57,7 @@ impl NodeTls {
     /// Describes how TLS is used in each direction.
     pub fn summary(&self) -> String {
         let incoming = match (&self.certificate, self.verify_incoming) {
+            _ if self.is_managed => return "required, with certificates from the cluster".to_owned(),
             (None, _) if !self.verify_outgoing => return "off".to_owned(),
             (None, _) => "off",
             (Some(_), false) => "optional",
@@ -86,6 +89,15 @@ impl Resolver<'_> {
     /// `server_name` is the name that server certificates are valid for.
     pub(super) fn node_tls(&self, server_name: String) -> NodeTls {
         let group = self.tls("tls.internal_rpc");
+        if self.is_joined {
+            group.check_managed();
+            return NodeTls {
+                version_min: group.version(),
+                cipher_suites: group.cipher_suites(),
+                is_managed: true,
+                ..NodeTls::default()
+            };
+        }
         group.check_authority(&["verify_incoming", "verify_outgoing", "verify_server_hostname"]);
         // An agent that enrols sends its token, which only a server may see.
         let verify_name = group.flag("verify_server_hostname") || self.enrols();
@@ -101,6 +113,7 @@ impl Resolver<'_> {
             version_min: group.version(),
             cipher_suites: group.cipher_suites(),
             culprits: group.culprits(),
+            is_managed: false,
         }
     }
 }

@@ -11,7 +11,7 @@ use quorate_base::duration::GoDuration;
 use quorate_http::Network;
 
 use crate::merge::Merged;
-use crate::{Entry, Finding, Findings, network};
+use crate::{Entry, Finding, Findings, joined, network};
 
 /// The longest duration that most settings take.
 pub(super) const DAY: GoDuration = hours(24);
@@ -28,12 +28,14 @@ pub(super) const fn hours(count: i64) -> GoDuration {
 pub(super) struct Resolver<'a> {
     pub(super) merged: &'a Merged,
     pub(super) is_dev: bool,
+    /// Whether its cluster is joined with tokens.
+    pub(super) is_joined: bool,
     findings: RefCell<Findings>,
 }
 
 impl<'a> Resolver<'a> {
     pub(super) fn new(merged: &'a Merged, is_dev: bool, findings: Findings) -> Self {
-        Self { merged, is_dev, findings: RefCell::new(findings) }
+        Self { merged, is_dev, is_joined: joined::applies(merged), findings: RefCell::new(findings) }
     }
 
     /// All that was found. There are no more findings after this.

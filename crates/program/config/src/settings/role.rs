@@ -38,12 +38,12 @@ impl Resolver<'_> {
             None | Some(0) => self.is_on("bootstrap") || self.has_stored("formed"),
             Some(expected) => expected == 1,
         };
-        self.is_dev || (self.is_server() && starts_alone)
+        self.is_dev || (self.is_server() && starts_alone && !self.is_joined)
     }
 
-    /// Whether it is a client agent that gets its certificate from the servers.
+    /// Whether it is an agent that gets its certificate from the servers.
     pub(super) fn enrols(&self) -> bool {
-        !self.is_server() && (self.is_on("auto_encrypt.tls") || self.is_on("auto_config.enabled"))
+        self.is_joined || !self.is_server() && (self.is_on("auto_encrypt.tls") || self.is_on("auto_config.enabled"))
     }
 
     /// How many new servers form a cluster together.
@@ -55,6 +55,15 @@ impl Resolver<'_> {
                 self.report("bootstrap_expect", "with -dev there is only one server");
             }
             return 1;
+        }
+        if self.is_joined {
+            if expected > 1 {
+                self.report(
+                    "bootstrap_expect",
+                    "the first server makes the cluster alone, and the others join; remove it",
+                );
+            }
+            return 0;
         }
         if !self.is_server() && self.is_read("server") && (is_bootstrap || expected > 0) {
             const PROBLEM: &str = "only a server can start a cluster; add -server (or \"server\" = true)";

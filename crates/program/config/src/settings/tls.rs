@@ -96,6 +96,21 @@ impl<'a> TlsGroup<'_, 'a> {
         }
     }
 
+    /// Refuses what would choose or weaken the certificates that the cluster manages.
+    pub(super) fn check_managed(self) {
+        for key in ["ca_file", "ca_path", "cert_file", "key_file"].into_iter().filter(|key| self.text(key).is_some()) {
+            self.report(
+                key,
+                "a node that joins with a token uses the cluster's CA; for the API, set this in tls.https",
+            );
+        }
+        for key in ["verify_incoming", "verify_outgoing", "verify_server_hostname"] {
+            if self.resolver.flag(&format!("{}.{key}", self.name)) == Some(false) {
+                self.report(key, "it is always on in a cluster that is joined with tokens");
+            }
+        }
+    }
+
     /// This node's certificate and key files. Reports any that is missing.
     pub(super) fn certificate(self) -> Option<(PathBuf, PathBuf)> {
         match (self.file("cert_file"), self.file("key_file")) {

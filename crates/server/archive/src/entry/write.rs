@@ -67,6 +67,7 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
         | Record::Federation(_)
         | Record::Migration(_)
         | Record::History(_)
+        | Record::Roster(_)
         | Record::Ca(_) => {}
     }
 }

@@ -25,7 +25,7 @@ pub(super) fn findings(evidence: &Evidence) -> Vec<Finding> {
 fn gossip(evidence: &Evidence) -> Option<Finding> {
     let (nodes, remedy) = unfinished(evidence, |exposure| exposure.gossip, GOSSIP_STEPS)?;
     let message = format!(
-        "Gossip encryption is not enforced on {}, so anybody who reaches the gossip port can join or listen in.",
+        "Gossip encryption is not enforced on {}, so anybody who reaches the gossip port can join the cluster.",
         names(&nodes)
     );
     Some(Finding::new(Code::GossipUnencrypted, &nodes, message, remedy))

@@ -117,7 +117,7 @@ impl Acl {
     }
 
     /// Whether any member may enforce ACLs. The tags of upstream servers don't say, so those are always asked.
-    fn is_cluster_closed(&self) -> bool {
+    pub(super) fn is_cluster_closed(&self) -> bool {
         self.config().is_some()
             || self.role.router().uses_upstream()
             || self
@@ -171,6 +171,7 @@ impl Acl {
     async fn ask_for_holder(self: &Arc<Self>, caller: &Caller) -> Result<Option<Holder>, Refusal> {
         self.store.metrics.tokens_missed.increment();
         let reply = self.send_lookup(caller).await;
+        self.follow(&reply);
         if let Some(client) = self.role.client() {
             client.lookups.set_failing(matches!(reply, Err(Refusal::NotRead(_))));
         }

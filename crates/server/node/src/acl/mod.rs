@@ -15,6 +15,7 @@ mod admission;
 mod cache;
 mod config;
 mod explain;
+mod followed;
 pub(crate) mod limits;
 mod login;
 mod lookup;
@@ -36,6 +37,7 @@ use quorate_protocol::Caller;
 
 use self::cache::Cache;
 pub use self::config::{AclConfig, DownPolicy};
+use self::followed::Followed;
 pub(crate) use self::resolve::is_far_ahead;
 pub use self::secondary::has_copies;
 pub use self::standby::TokenAuthority;
@@ -60,8 +62,7 @@ pub struct Acl {
     wan: Option<Arc<dyn LinkTable>>,
     /// Who decides about tokens while this server is on standby.
     authority: Option<Arc<dyn TokenAuthority>>,
-    /// `None` if this node enforces no ACLs.
-    config: Option<AclConfig>,
+    config: Followed,
     /// The agent's own tokens.
     pub(crate) tokens: Arc<AgentTokens>,
     cache: Cache,
@@ -87,7 +88,7 @@ impl Acl {
             gossip,
             wan,
             authority,
-            config,
+            config: Followed::new(config),
             tokens,
             cache: Cache::default(),
             lookups: Lookups::default(),
@@ -96,7 +97,7 @@ impl Acl {
 
     /// How ACLs are enforced; `None` if they are off.
     pub fn config(&self) -> Option<&AclConfig> {
-        self.config.as_ref()
+        self.config.get()
     }
 
     /// The agent's own tokens.

@@ -13,8 +13,8 @@ use quorate_protocol::{
     Access, AclQuery, ConfigQuery, DefaultPolicy, Need, Permissions, Pull, Query, Refusal, Resource, SummaryQuery,
 };
 use quorate_state::{
-    ANONYMOUS_TOKEN, CatalogVerb, Check, Deregistration, Feed, Key, KeyOperation, KeyVerb, MESH_GATEWAY, Node, Operation,
-    PreparedQuery, Registration, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
+    ANONYMOUS_TOKEN, CatalogVerb, Check, Deregistration, Feed, Key, KeyOperation, KeyVerb, MESH_GATEWAY, Node,
+    Operation, PreparedQuery, Registration, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
 };
 use uuid::Uuid;
 
@@ -171,6 +171,7 @@ pub(super) fn is_void(operation: &Operation, state: &State) -> bool {
         | Operation::Restore(_)
         | Operation::ActivateFormat(_)
         | Operation::SetAutopilot(..)
+        | Operation::Roster(_)
         | Operation::SetCa(_)
         | Operation::SetServiceCa(_)
         | Operation::AdvanceIndex
@@ -256,6 +257,7 @@ impl Needs<'_> {
             | Operation::AdvanceIndex
             | Operation::Migrate(..)
             | Operation::History(_)
+            | Operation::Roster(_)
             | Operation::SetCa(_) => Err(Refusal::denied_without_reason()),
         }
     }

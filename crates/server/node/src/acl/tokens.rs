@@ -41,6 +41,8 @@ impl AgentToken {
 #[derive(Default)]
 pub struct AgentTokens {
     callers: ArcSwap<[Caller; AgentToken::ALL.len()]>,
+    /// The token that a node has got by joining its cluster.
+    issued: ArcSwap<Caller>,
     changes: watch::Sender<()>,
 }
 
@@ -50,9 +52,21 @@ impl AgentTokens {
         self.callers.load()[purpose as usize].clone()
     }
 
-    /// The token to use for a purpose: its own, or else the default one.
+    /// The token to use for a purpose: its own, the node's if that serves it, or else the default one.
     pub fn for_use(&self, purpose: AgentToken) -> Caller {
-        self.get(purpose).or_else(|| self.get(AgentToken::Default))
+        let issued = || match purpose {
+            AgentToken::Agent | AgentToken::Dns => Caller::clone(&self.issued.load()),
+            _ => Caller::anonymous(),
+        };
+        self.get(purpose).or_else(issued).or_else(|| self.get(AgentToken::Default))
+    }
+
+    /// Sets the token that the node has got by joining its cluster.
+    pub fn set_issued(&self, secret: &str) {
+        let caller = Caller::with_token(secret);
+        if *self.issued.swap(Arc::new(caller.clone())) != caller {
+            self.changes.send_replace(());
+        }
     }
 
     /// Sets a token; an empty secret removes it.

@@ -2,11 +2,11 @@
 //!
 //! | for | the leader signs in | an agent asks in |
 //! |---|---|---|
-//! | client agents | `agent_ca` | `enrolment` |
+//! | client agents, and all nodes that join with tokens | `agent_ca` | `enrolment` |
 //! | services | `service_ca` | `identities` |
 //!
 //! **Invariants**
-//! - No certificate from the client agents' CA makes a node a server.
+//! - No certificate of a client agent makes a node a server.
 //! - No certificate of a service makes a node a server or a client agent, whatever its root.
 
 pub(crate) mod agent_ca;

@@ -12,12 +12,14 @@ use crate::reads::Parked;
 use crate::role::Role;
 use crate::routing::Upstream;
 use crate::routing::members::{Presence, servers};
+use crate::store::Store;
 
 /// Some parts of a node, and a way to send requests through all of it.
 pub(crate) struct Requester {
     pub(crate) local: Arc<Local>,
     pub(crate) role: Role,
     pub(crate) acl: Arc<Acl>,
+    pub(crate) store: Arc<Store>,
     pub(crate) parked: Arc<Parked>,
     pub(crate) gossip: Option<Gossip>,
     pub(crate) send: Box<dyn Fn(Request) -> Waiting + Send + Sync>,

@@ -35,7 +35,12 @@ pub(crate) struct Local {
     pub(crate) connect: bool,
     /// Whether a connection without an intention is allowed.
     pub(crate) allows_by_default: bool,
+    /// Set when the node has its pools.
+    pub(crate) use_keys: std::sync::OnceLock<UseKeys>,
 }
+
+/// Has a node's pools use the gossip keys of a revision of the cluster's CA, and announces that revision.
+pub(crate) type UseKeys = Box<dyn Fn(u64, &quorate_gossip::keyring::Keyring) + Send + Sync>;
 
 impl Local {
     pub(crate) fn name(&self) -> &str {

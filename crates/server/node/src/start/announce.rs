@@ -1,4 +1,4 @@
-//! What a server announces about itself in its pool.
+//! What a node announces about itself in its pool.
 
 use std::sync::{Arc, Mutex, Weak};
 
@@ -11,7 +11,7 @@ use crate::membership::identity::ClusterId;
 use crate::node::Node;
 use crate::routing::members::{Own, OwnServer};
 
-/// The tags of a server.
+/// The tags of a server, or of a client agent that has joined with a token.
 pub struct Announcement {
     own: Mutex<Own>,
     gossip: Gossip,

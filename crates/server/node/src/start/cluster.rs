@@ -21,12 +21,15 @@ use uuid::Uuid;
 use super::announce::Announcement;
 use super::coordinates;
 use super::cut_off;
+use super::gossip_keys::GossipKeys;
 use super::incoming::{Incoming, PortExtension};
 use super::moves;
+use crate::certificates::agent_ca::rotation::REVISION_TAG;
 use crate::doctor::Sightings;
 use crate::federation::wan::Wan;
 use crate::federation::wan::member::{WanConfig, WanMember};
 use crate::leader::Duty;
+use crate::local::UseKeys;
 use crate::membership::admission::Admission;
 use crate::membership::bootstrap::Bootstrap;
 use crate::membership::connections::Connections;
@@ -193,6 +196,17 @@ impl Started {
             let bootstrap = Arc::new(Bootstrap::new(own, is_id_fixed, admission.cluster.clone()));
             let node = Handle::start(config, duties, host.clone(), connections.clone()).await?;
             node.0.local.cluster.get_or_init(|| admission.cluster.watch());
+            let links = wan.as_ref().map(|member| member.wan.clone());
+            let is_enforced = cluster.gossip.options.verify_incoming;
+            endpoint.set_secret(Arc::new(GossipKeys {
+                lan: gossip.clone(),
+                wan: links.as_ref().map(Arc::downgrade),
+                is_enforced,
+            }));
+            node.0.local.use_keys.get_or_init(|| use_keys(gossip.clone(), links, announcement.clone()));
+            if !is_server {
+                node.0.acl.follow_servers(&gossip, cluster.gossip.directory.clone());
+            }
             if let Some(sightings) = sightings {
                 node.0.doctor.sightings.get_or_init(|| sightings);
             }
@@ -253,6 +267,14 @@ impl Started {
         host.spawn(elections::watch_leaders(server, connections.clone()));
         Ok(listener)
     }
+}
+
+fn use_keys(lan: Gossip, wan: Option<Arc<Wan>>, announcement: Arc<Announcement>) -> UseKeys {
+    Box::new(move |revision, keyring| {
+        lan.replace_keys(keyring.clone());
+        wan.iter().for_each(|wan| wan.gossip().replace_keys(keyring.clone()));
+        announcement.update(|own| _ = own.others.insert(REVISION_TAG.to_owned(), revision.to_string()));
+    })
 }
 
 fn identity(config: &Config, cluster: &ClusterConfig) -> Identity {

@@ -8,6 +8,7 @@ mod cluster;
 mod condition;
 mod coordinates;
 mod cut_off;
+mod gossip_keys;
 mod incoming;
 mod moves;
 mod registrar;
@@ -28,6 +29,7 @@ pub use self::incoming::PortExtension;
 use crate::acl::limits::Limiter;
 use crate::acl::{Acl, AclWriter};
 use crate::certificates::agent_ca::Ca;
+use crate::certificates::agent_ca::rotation::Rotator;
 use crate::certificates::identities::Identities;
 use crate::certificates::requester::Requester;
 use crate::certificates::service_ca::ServiceIssuer;
@@ -102,6 +104,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         name,
         datacenter,
         cluster: std::sync::OnceLock::new(),
+        use_keys: std::sync::OnceLock::new(),
         configured_primary: config.primary_datacenter,
         format_newest,
         format_automatic_max: config.format_automatic_max,
@@ -198,6 +201,7 @@ fn requester(node: &Arc<Node>) -> Arc<Requester> {
         local: node.local.clone(),
         role: node.role.clone(),
         acl: node.acl.clone(),
+        store: node.store.clone(),
         parked: node.parked.clone(),
         gossip: node.pool.gossip.clone(),
         send: Box::new(move |request| {
@@ -215,6 +219,9 @@ fn spawn_tasks(node: &Node, mut duties: Vec<Arc<dyn Duty>>) {
     let acl = node.acl.clone();
     let gossip = node.pool.gossip.clone();
     duties.push(node.datacenters.clone());
+    if let Some(issuing) = node.ca.issuing.clone().filter(|issuing| issuing.is_for_joining) {
+        duties.push(Arc::new(Rotator { host: host.clone(), issuing }));
+    }
     if node.local.connect {
         duties.push(node.service_ca.clone());
     }

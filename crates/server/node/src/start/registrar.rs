@@ -17,6 +17,10 @@ pub(crate) struct Issuer(pub(crate) Arc<Node>);
 
 impl Registrar for Issuer {
     fn issuers(&self) -> Vec<CertificateDer<'static>> {
+        // The cluster's own roots are this server's authorities already. Its state may be older than those.
+        if self.0.ca.issuing.as_ref().is_some_and(|issuing| issuing.is_for_joining) {
+            return Vec::new();
+        }
         self.0.ca.all_roots().iter().filter_map(|root| agents::decode(&root.certificate)).collect()
     }
 
@@ -34,10 +38,14 @@ impl Registrar for Issuer {
                 Body::Ca(CaRequest::Sign(_)) if !accepts_tokens => {
                     return Err("a token is not enough for a certificate here; set auto_encrypt.allow_tls".to_owned());
                 }
-                Body::Ca(CaRequest::Sign(_) | CaRequest::Introduce(..)) => {}
+                Body::Ca(CaRequest::Sign(_) | CaRequest::Introduce(..) | CaRequest::Enrol(..)) => {}
                 _ => return Err("a node without a certificate can only ask for one".to_owned()),
             }
+            let tells_refusals_apart = matches!(request.body, Body::Ca(CaRequest::Enrol(..)));
             let reply = node.serve(request, node.leader_wait().for_others()).await.reply().await;
+            if tells_refusals_apart {
+                return Ok(message::encode_reply(&reply, format));
+            }
             Ok(message::encode_reply(&Ok(reply.map_err(|refusal| refusal.to_string())?), format))
         })
     }

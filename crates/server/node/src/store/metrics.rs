@@ -139,6 +139,7 @@ impl Metrics {
             Operation::Acl(_) => &kinds.acl,
             Operation::Restore(_)
             | Operation::ActivateFormat(_)
+            | Operation::Roster(_)
             | Operation::SetCa(_)
             | Operation::SetServiceCa(_)
             | Operation::AdvanceIndex

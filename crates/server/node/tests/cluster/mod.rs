@@ -11,6 +11,7 @@ mod forming;
 mod health;
 mod history;
 mod identities;
+mod joining;
 mod members;
 mod prepared;
 mod reads;

@@ -37,9 +37,15 @@ pub(crate) struct World {
 }
 
 /// The wall clock of all machines. It follows the paused clock.
-struct Wall {
+pub(crate) struct Wall {
     started: Instant,
     started_ms: AtomicU64,
+}
+
+impl Wall {
+    pub(crate) fn start() -> Arc<Self> {
+        Arc::new(Self { started: Instant::now(), started_ms: RealWallClock.now_ms().into() })
+    }
 }
 
 impl WallClock for Wall {
@@ -77,7 +83,7 @@ impl World {
     /// Starts all machines with different settings, and returns immediately.
     pub(crate) async fn start_with(change: impl Fn(&mut Config, &mut ClusterConfig)) -> Self {
         let network = MemoryNetwork::new(1);
-        let wall = Arc::new(Wall { started: Instant::now(), started_ms: RealWallClock.now_ms().into() });
+        let wall = Wall::start();
         let mut machines = Vec::new();
         for number in SERVERS.into_iter().chain(CLIENTS) {
             machines.push(Machine::start(&network, &wall, number, MemoryDisk::simulated(number.into()), &change).await);
@@ -306,6 +312,21 @@ pub(crate) fn ip(number: u8) -> IpAddr {
     [10, 0, 0, number].into()
 }
 
+/// The host of a machine that starts, and its power switch.
+pub(crate) fn power_on(network: &MemoryNetwork, wall: &Arc<Wall>, number: u8, disk: &MemoryDisk) -> (Host, Arc<Life>) {
+    let life =
+        Arc::new(Life { powered: disk.switch_on(), state: Mutex::default(), disk_delay: watch::Sender::default() });
+    let host = Host {
+        disk: Arc::new(disk.clone()),
+        network: network.switch_on(ip(number), life.powered.clone()),
+        tasks: Arc::new(Tasks(life.clone())),
+        wall: wall.clone(),
+        ..Host::seeded(number.into())
+    };
+    host.disk.create_directory("/".as_ref()).expect("the disk is empty");
+    (host, life)
+}
+
 impl Machine {
     async fn start(
         network: &MemoryNetwork,
@@ -314,17 +335,9 @@ impl Machine {
         disk: MemoryDisk,
         change: impl FnOnce(&mut Config, &mut ClusterConfig),
     ) -> Self {
-        let life =
-            Arc::new(Life { powered: disk.switch_on(), state: Mutex::default(), disk_delay: watch::Sender::default() });
         let tripwire = Tripwire::new(Host::seeded(number.into()).random);
-        let host = Host {
-            random: tripwire.clone(),
-            disk: Arc::new(disk.clone()),
-            network: network.switch_on(ip(number), life.powered.clone()),
-            tasks: Arc::new(Tasks(life.clone())),
-            wall: wall.clone(),
-        };
-        host.disk.create_directory("/".as_ref()).expect("the disk is empty");
+        let (host, life) = power_on(network, wall, number, &disk);
+        let host = Host { random: tripwire.clone(), ..host };
         let metrics = Registry::default();
         let mut config = config(number, metrics.clone());
         let mut cluster = cluster(&host, number);
@@ -376,7 +389,7 @@ pub(crate) fn cluster(host: &Host, number: u8) -> ClusterConfig {
 
 /// What happens to the tasks of a machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Power {
+pub(crate) enum Power {
     #[default]
     On,
     Frozen,
@@ -384,7 +397,7 @@ enum Power {
 }
 
 /// Runs the tasks of a machine as long as it has power.
-struct Life {
+pub(crate) struct Life {
     powered: Arc<AtomicBool>,
     /// The power state, and the tasks waiting for the machine to resume.
     state: Mutex<(Power, Vec<Waker>)>,
@@ -393,7 +406,7 @@ struct Life {
 }
 
 impl Life {
-    fn set(&self, power: Power) {
+    pub(crate) fn set(&self, power: Power) {
         self.powered.store(power != Power::Off, Ordering::Release);
         let mut state = self.state.lock().unwrap();
         state.0 = power;

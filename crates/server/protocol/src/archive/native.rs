@@ -153,6 +153,7 @@ fn kind_of(record: &Record) -> Kind {
         | Record::Staging(..)
         | Record::Staged(_)
         | Record::Ca(_)
+        | Record::Roster(_)
         | Record::Federation(_) => Kind::INDEX,
     }
 }

@@ -1,10 +1,13 @@
 //! What client agents ask of the built-in CA, and what it grants.
 
+mod joining;
 mod names;
 
 use std::net::IpAddr;
 
 use quorate_state::{Root, Secret};
+
+pub use self::joining::{Application, ClusterAccess, ClusterOverview, Founding, NewJoinToken};
 
 /// Who wants a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,6 +46,8 @@ pub struct Grant {
     pub roots: Vec<Root>,
     /// The configuration file that the servers have made for it; only for an intro token.
     pub configuration: Option<Secret>,
-    /// The agent token in that configuration.
+    /// Its agent token, if the servers make that.
     pub token: Option<Secret>,
+    /// What else a node needs that has joined with a token.
+    pub access: Option<ClusterAccess>,
 }

@@ -33,6 +33,7 @@ wire_enum!(Operation {
     21 = AdvanceIndex since 12,
     22 = SetManualIps(service, addresses) since 15,
     23 = History(operation) since 16,
+    24 = Roster(operation) since 19,
     40 = SetCa(ca) since 5,
 });
 wire_enum!(AclOperation { 1 = Create(entry), 2 = Update(entry), 3 = Delete(id), 4 = Bootstrap(token, reset), 5 = Expire });
@@ -174,7 +175,7 @@ wire_struct!(AuthMethod {
     name, kind, display_name, description, token_ttl_ns, token_locality, config, stamp
 } label token_name_format since 10);
 wire_struct!(BindingRule { id, description, auth_method, selector, bind_type, bind_name, bind_variables, stamp });
-wire_struct!(BuiltInCa { roots, key, revision });
+wire_struct!(BuiltInCa { roots, key, revision, cluster since 19 else None });
 wire_struct!(Root { certificate, trusted_until_ms });
 wire_enum!(Topic {
     1 = Key(key),
@@ -240,6 +241,7 @@ wire_enum!(Record {
     23 = VirtualIp(entry) since 15,
     24 = LastVirtualIp(offset) since 15,
     25 = History(record) since 16,
+    26 = Roster(roster) since 19,
     40 = Ca(ca) since 5,
 });
 

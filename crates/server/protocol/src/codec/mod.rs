@@ -14,6 +14,7 @@
 
 mod federation;
 mod history;
+mod joining;
 mod layout;
 mod mesh;
 mod migration;

@@ -39,6 +39,8 @@ wire_enum!(Reply {
     20 = Doctor(reply) since 14,
     21 = History(outcome, freshness) since 16,
     22 = DryRun(outcome) since 18,
+    23 = JoinToken(token) since 19,
+    24 = Cluster(overview) since 19,
     30 = AuthUrl(url) since 5,
     40 = Roots(roots) since 5,
     41 = Grant(grant) since 5,
@@ -81,7 +83,7 @@ impl Wire for PoolReply {
 }
 
 wire_struct!(Holder { accessor, expires_ms, rules, allows_by_default });
-wire_struct!(Grant { certificate, roots, configuration, token });
+wire_struct!(Grant { certificate, roots, configuration, token, access since 19 else None });
 wire_struct!(EventList { index, events, is_filtered since 5 else false });
 wire_struct!(TxnAnswer { outcome, freshness, is_filtered since 5 else false });
 wire_struct!(DryRun { errors, changes, count });

@@ -1,10 +1,13 @@
-//! Requests to the built-in CA, which issues certificates to client agents.
+//! Requests to the built-in CA, which issues certificates to client agents and admits the nodes that join with tokens.
+
+use std::time::Duration;
 
 use quorate_state::{Root, Secret};
+use uuid::Uuid;
 
 use super::Reply;
 use super::table::requests;
-use crate::certificates::{Applicant, Grant};
+use crate::certificates::{Applicant, Application, ClusterOverview, Founding, Grant, NewJoinToken};
 
 requests! {
     /// A request to the built-in CA.
@@ -33,6 +36,42 @@ requests! {
             tag: 4,
             call: introduce -> Grant = Reply::Grant(grant) => *grant,
             rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
+        }
+        /// Issues a certificate, a token and the cluster's keys to a node that has joined, or has a join token.
+        Enrol(applicant: Applicant, application: Application) => {
+            tag: 5 since 19,
+            call: enrol -> Grant = Reply::Grant(grant) => *grant,
+            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
+        }
+        /// Makes this a cluster that nodes join with tokens, unless it is one.
+        Found(founding: Box<Founding>) => {
+            tag: 6 since 19,
+            call: found_cluster -> () = Reply::Done => (),
+            rules: Rules::new(Idempotent, Unlimited, Data, OnlyServers, Need::Nothing),
+        }
+        /// Makes a join token. A server can read all secrets, and any node's token can read the catalog.
+        CreateJoinToken(is_for_servers: bool, lifetime: Duration, uses: Option<u32>) => {
+            tag: 7 since 19,
+            call: create_join_token -> NewJoinToken = Reply::JoinToken(token) => *token,
+            rules: Rules::new(Write, WriteRate, Data, Leader, Need::OperatorAndAcl),
+        }
+        /// Ends a join token. The nodes that have used it stay.
+        RevokeJoinToken(id: Uuid) => {
+            tag: 8 since 19,
+            call: revoke_join_token -> () = Reply::Done => (),
+            rules: Rules::new(Write, WriteRate, Data, Leader, Need::OPERATOR_WRITE),
+        }
+        /// Shuts a node out, and replaces the keys that it knows.
+        RemoveNode(name: String) => {
+            tag: 9 since 19,
+            call: remove_node -> () = Reply::Done => (),
+            rules: Rules::new(Write, WriteRate, Data, Leader, Need::OPERATOR_WRITE),
+        }
+        /// Lists the nodes that have joined, and the join tokens.
+        Overview => {
+            tag: 10 since 19,
+            call: cluster_overview -> ClusterOverview = Reply::Cluster(overview) => *overview,
+            rules: Rules::new(Idempotent, ReadRate, Data, Leader, Need::OPERATOR_READ),
         }
     }
 }

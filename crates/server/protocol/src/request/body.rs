@@ -303,6 +303,7 @@ impl Proposal {
             | Operation::AdvanceIndex
             | Operation::History(_)
             | Operation::Migrate(..)
+            | Operation::Roster(_)
             | Operation::SetCa(_) => CheckedBy::OnlyServers,
             Operation::Key(_)
             | Operation::SetManualIps(..)

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_state::{AclEntry, Index, Response, Root, Secret, Session};
 use tokio::sync::mpsc;
 
-use crate::certificates::Grant;
+use crate::certificates::{ClusterOverview, Grant, NewJoinToken};
 use crate::config::Configured;
 use crate::doctor::DoctorReply;
 use crate::dry_run::DryRun;
@@ -57,6 +57,10 @@ pub enum Reply {
     Roots(Vec<Root>),
     /// A certificate for a client agent.
     Grant(Box<Grant>),
+    /// A join token, with its secret.
+    JoinToken(Box<NewJoinToken>),
+    /// Who has joined the cluster.
+    Cluster(Box<ClusterOverview>),
     /// The ACL entry that was written; `None` after a delete.
     Acl(Option<AclEntry>),
     /// The rules of a token.

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use super::names::{BUILD, FORMAT, PROGRAM, PROGRAM_AMONG_CONSUL, PROGRAM_IN_MIXED_WAN, Tags, value};
+use super::names::{BUILD, FORMAT, ID, PROGRAM, PROGRAM_AMONG_CONSUL, PROGRAM_IN_MIXED_WAN, Tags, value};
 
 /// A build of Quorate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,4 +71,9 @@ pub fn is_tested(version: &str) -> bool {
 /// Checks that the Consul release in a member's tags is accepted.
 pub fn check_build(name: &str, tags: &Tags) -> Result<(), String> {
     check_release(name, version(value(tags, BUILD)))
+}
+
+/// The newest format that the node with this id reads, if these tags are its own.
+pub fn format_of(tags: &Tags, id: uuid::Uuid) -> Option<quorate_state::Format> {
+    value(tags, FORMAT).parse().ok().filter(|_| value(tags, ID).parse() == Ok(id))
 }

@@ -14,7 +14,7 @@ mod standing;
 mod tests;
 mod wan;
 
-pub use builds::{QuorateBuild, check_build, check_release, is_tested, quorate_build};
+pub use builds::{QuorateBuild, check_build, check_release, format_of, is_tested, quorate_build};
 pub use lan::{PoolKind, Welcome, allows_consul_agents, is_of_consul, is_server, refuses_consul_agents};
 pub use member::{ConsulServer, Member, Presence, Server};
 pub use names::{FAILING, FORMAT_FINALIZED, ROLE, ROLE_AMONG_CONSUL, SERVER, Tags, USES_TLS};

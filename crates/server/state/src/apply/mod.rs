@@ -18,6 +18,7 @@ mod prepared;
 mod reap;
 mod registration;
 mod restore;
+mod roster;
 mod service_ca;
 mod services;
 mod sessions;
@@ -96,6 +97,7 @@ impl State {
             Operation::SetManualIps(service, addresses) => self.set_manual_ips(&service, addresses, effects),
             Operation::History(operation) => done(self.apply_history(*operation, effects)),
             Operation::SetCa(ca) => self.set_ca(*ca),
+            Operation::Roster(operation) => self.change_roster(*operation),
             Operation::Acl(operation) => self.apply_acl(operation, effects),
             Operation::Documents(change) => self.change_documents(*change, effects),
             Operation::Federation(operation) => Response::Flag(self.apply_federation(*operation, effects)),

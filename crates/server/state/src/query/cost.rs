@@ -109,9 +109,11 @@ impl State {
             }
             Operation::Acl(AclOperation::Expire) => takes(SESSION_ENTRIES * EXPIRED_TOKENS_MAX, left),
             Operation::Acl(AclOperation::Bootstrap(..)) => takes(CATALOG_ENTRIES, left),
-            Operation::Restore(_) | Operation::SetAutopilot(..) | Operation::AdvanceIndex | Operation::SetCa(_) => {
-                takes(1, left)
-            }
+            Operation::Restore(_)
+            | Operation::SetAutopilot(..)
+            | Operation::AdvanceIndex
+            | Operation::SetCa(_)
+            | Operation::Roster(_) => takes(1, left),
         }
     }
 

@@ -1,4 +1,5 @@
-//! The built-in certificate authority, which signs the certificates of client agents.
+//! The built-in certificate authority, which signs the certificates of client agents. In a cluster that nodes join with
+//! tokens, it signs for servers too.
 //!
 //! Certificates and the key are stored as text. The state neither reads nor checks them.
 
@@ -16,6 +17,35 @@ pub struct BuiltInCa {
     pub key: Secret,
     /// How many times it has been set.
     pub revision: u64,
+    /// `None` unless nodes join with tokens. Exists since format 19.
+    pub cluster: Option<ClusterKeys>,
+}
+
+/// What a cluster hands to the nodes that have joined it, besides the roots.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClusterKeys {
+    /// Leads from the root that signs back to earlier ones, in PEM: each is signed by the next. So a node or a join token
+    /// that knows only an earlier root still recognises the servers.
+    pub chain: Vec<String>,
+    /// The gossip keys in base64. The first one encrypts.
+    pub gossip: Vec<Secret>,
+    /// How far these keys have replaced their predecessors.
+    pub rotation: Rotation,
+    /// How many [removals](super::Roster::removals) there had been when the newest key was made.
+    pub removals: u64,
+}
+
+/// A step in replacing keys. The next one follows when all nodes have taken it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum Rotation {
+    /// There is one root and one gossip key.
+    #[default]
+    Complete,
+    /// The last gossip key is new, and only decrypts. The root may be new too.
+    Announced,
+    /// The new gossip key encrypts, and the old one still decrypts.
+    Switched,
 }
 
 /// A root certificate.

@@ -31,4 +31,9 @@ impl SecretDigest {
         bytes.copy_from_slice(digest(&SHA256, text.as_bytes()).as_ref());
         Self(bytes)
     }
+
+    /// Its first half, which may be shown if the secret is random.
+    pub fn id(&self) -> uuid::Uuid {
+        uuid::Uuid::from_bytes(std::array::from_fn(|at| self.0[at]))
+    }
 }

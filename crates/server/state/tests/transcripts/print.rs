@@ -146,6 +146,7 @@ pub(crate) fn record(record: &Record) -> String {
         Record::History(record) => format!("{record:?}\n"),
         Record::Migration(migration) => format!("{migration:?}\n"),
         Record::ServiceCa(ca) => format!("{ca:?}\n"),
+        Record::Roster(roster) => format!("roster of {} nodes\n", roster.nodes.len()),
         Record::Ca(ca) => format!("authority revision {}\n", ca.revision),
         Record::Document(name, content) => format!("document {} = {}\n", show(name.as_bytes()), show(content)),
         Record::DocumentsChanged(index) => format!("documents changed @{index}\n"),

@@ -49,7 +49,7 @@ impl FallbackRegistrar for Registrar {
             let grant = match request {
                 CaRequest::Sign(applicant) => self.auto_encrypt(server, applicant, caller).await,
                 CaRequest::Introduce(applicant, intro_token) => self.auto_config(server, applicant, intro_token).await,
-                CaRequest::Roots | CaRequest::Rotate => Err(Error::needs_quorate(OWN_CA)),
+                _ => Err(Error::needs_quorate(OWN_CA)),
             };
             grant.map_err(|error| error.to_string())
         })

@@ -13,5 +13,5 @@ pub(super) fn new(certificate: String, mut roots: Vec<(&str, bool)>) -> Result<G
     let root =
         |pem: &str| Ok(Root { certificate: format!("{}\n", pem.trim()), trusted_until_ms: read(pem)?.valid_ms.end });
     let roots = roots.iter().map(|(pem, _)| root(pem)).collect::<Result<_, String>>()?;
-    Ok(Grant { certificate, roots, configuration: None, token: None })
+    Ok(Grant { certificate, roots, configuration: None, token: None, access: None })
 }

@@ -96,7 +96,9 @@ impl<'a> Linked<'a> {
         }
         for (name, group) in subsets(planner, proxy, Reach::Direct, self.name, &self.resolver) {
             if let Some(Input::Instances(selection)) = group.instances.clone().filter(|_| is_free(planner, &name)) {
-                add_cluster(planner, proxy, self.cluster(proxy, &name), group, &[selection], |hosts| self.origination(hosts));
+                add_cluster(planner, proxy, self.cluster(proxy, &name), group, &[selection], |hosts| {
+                    self.origination(hosts)
+                });
                 names.push(name);
             }
         }

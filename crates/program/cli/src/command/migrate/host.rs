@@ -24,6 +24,7 @@ use super::unit::{self, Process, Unit};
 use super::{Interruptions, text};
 use crate::agent::Agent;
 use crate::command::output::{Failure, no_arguments, note, print, print_block};
+use crate::command::systemd;
 use crate::exit;
 use crate::flags::HostFlags;
 
@@ -238,7 +239,7 @@ impl Local<'_> {
         }
         let mut command = Command::new(plan::this_program()?);
         command.args(["operator", "hand-back", "-data-dir"]).arg(directory).args(is_forced.then_some("-force"));
-        unit::output(&mut command).await.map(drop)
+        systemd::output(&mut command).await.map(drop)
     }
 
     /// Makes the drop-in agree with the agent that runs.

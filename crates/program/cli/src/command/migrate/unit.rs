@@ -7,11 +7,12 @@ use std::io::{self, Write as _};
 use std::os::unix::ffi::OsStringExt as _;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 
 use quorate_config::network::Machine;
 use quorate_config::{Configuration, Purpose};
 use tokio::process::Command;
+
+use crate::command::systemd::{output, systemctl};
 
 pub(super) use self::commands::Commands;
 use crate::flags;
@@ -46,7 +47,7 @@ impl Unit {
 
     /// Runs `systemctl` on this unit, and returns what it prints.
     pub(super) async fn systemctl(&self, words: &[&str]) -> Result<String, String> {
-        output(Command::new("systemctl").args(words).args(["--", &self.name])).await
+        systemctl(words, &self.name).await
     }
 
     /// `None` if it doesn't run.
@@ -133,15 +134,4 @@ pub(super) fn set_drop_in(path: &Path, text: Option<&str>) -> Result<(), String>
 /// Has systemd read all units again.
 pub(super) async fn reload() -> Result<(), String> {
     output(Command::new("systemctl").arg("daemon-reload")).await.map(drop)
-}
-
-/// Runs a command that must succeed. Ctrl-C doesn't reach it.
-pub(super) async fn output(command: &mut Command) -> Result<String, String> {
-    let program = command.as_std().get_program().to_string_lossy().into_owned();
-    let output = command.stdin(Stdio::null()).process_group(0).output().await;
-    let output = output.map_err(|error| format!("can't run {program}: {error}"))?;
-    if !output.status.success() {
-        return Err(format!("{program} failed: {}", String::from_utf8_lossy(&output.stderr).trim()));
-    }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

@@ -88,7 +88,8 @@ impl Redirection {
     }
 
     fn inbound_rules(&self, action: &str) -> Vec<String> {
-        let excluded = self.excluded_inbound.iter().map(|ports| format!("-I {INBOUND} -p tcp --dport {ports} -j RETURN"));
+        let excluded =
+            self.excluded_inbound.iter().map(|ports| format!("-I {INBOUND} -p tcp --dport {ports} -j RETURN"));
         std::iter::once(format!("-A {INBOUND} {action}")).chain(excluded).collect()
     }
 

@@ -59,7 +59,7 @@ impl Ca {
         names.all_ip_addresses().into_iter().for_each(|address| request.add_address(address));
         let sign = move || {
             let certificate = Signer::of(&ca, now_ms)?.sign_request(&request, &key)?;
-            Ok(Grant { certificate, roots: roots(&ca), configuration: None, token: None })
+            Ok(Grant { certificate, roots: roots(&ca), configuration: None, token: None, access: None })
         };
         self.workers.run(sign).await
     }

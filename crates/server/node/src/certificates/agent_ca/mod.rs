@@ -1,14 +1,18 @@
-//! The built-in CA, which issues certificates to client agents.
+//! The built-in CA, which issues certificates to client agents. If nodes join with tokens, it also decides who belongs to
+//! the cluster (`roster`), and replaces the cluster's keys (`rotation`).
 //!
-//! The leader signs (`signing`), and client agents ask ([`crate::certificates::enrolment`]).
+//! The leader signs (`signing`), and agents ask ([`crate::certificates::enrolment`]).
 //! [`quorate_ca::agents`] makes keys and certificates, and reads them.
 
 mod inherited;
+mod roster;
+pub(crate) mod rotation;
 mod signing;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_ca::agents;
 use quorate_consensus::BoxFuture;
 use quorate_gossip::Gossip;
 use quorate_state::Secret;
@@ -42,6 +46,8 @@ pub struct Issuing {
     pub serves_other_agents: bool,
     /// What checks intro tokens, if they are accepted: Consul's `auto_config.authorization`.
     pub introducer: Option<Arc<dyn Introducer>>,
+    /// Whether nodes join with tokens. This server then has its own certificate from the same CA.
+    pub is_for_joining: bool,
     /// How long a certificate is valid; 72 h as in Consul. Servers may be away for three tenths of that without harm.
     pub lifetime: Duration,
     /// How long a root is valid; ten years as in Consul. It is replaced in its last tenth, which must be longer than
@@ -54,7 +60,25 @@ impl Issuing {
     pub fn new(domain: String) -> Self {
         let lifetime = Duration::from_hours(72);
         let root_lifetime = Duration::from_hours(10 * 365 * 24);
-        Self { domain, accepts_tokens: false, serves_other_agents: false, introducer: None, lifetime, root_lifetime }
+        Self {
+            domain,
+            accepts_tokens: false,
+            serves_other_agents: false,
+            introducer: None,
+            is_for_joining: false,
+            lifetime,
+            root_lifetime,
+        }
+    }
+
+    /// The name that only the certificates of a datacenter's servers have.
+    pub(crate) fn server_name(&self, datacenter: &str) -> String {
+        format!("server.{datacenter}.{}", self.domain)
+    }
+
+    /// From this time on, even by a clock that is somewhat slow, for this long.
+    pub(crate) fn validity(&self, now_ms: u64, lifetime: Duration) -> agents::Validity {
+        now_ms.saturating_sub(self.leeway().as_millis() as u64)..now_ms + lifetime.as_millis() as u64
     }
 
     /// How far the clocks of nodes may differ: an hour, with the usual lifetime.

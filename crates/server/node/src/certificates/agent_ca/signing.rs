@@ -28,19 +28,38 @@ const NEW_ROOT_TIMEOUTS: u32 = 3;
 const FOLLOWERS_POLL: Duration = Duration::from_millis(20);
 
 /// A root is replaced when less than this fraction of its life is left.
-const LAST_PART: u32 = 10;
+pub(super) const LAST_PART: u32 = 10;
 
 /// The leader, with its settings for issuing certificates.
 #[derive(Clone, Copy)]
-struct Signer<'a> {
-    leader: Leading<'a>,
-    issuing: &'a Issuing,
+pub(super) struct Signer<'a> {
+    pub(super) leader: Leading<'a>,
+    pub(super) issuing: &'a Issuing,
 }
 
 impl Ca {
     /// Answers a request whose caller has the permission that it needs.
     pub(crate) async fn ask(&self, request: &CaRequest, wait: LeaderWait) -> Result<Reply, Refusal> {
+        let is_for_joining = self.issuing.as_ref().is_some_and(|issuing| issuing.is_for_joining);
         Ok(match request {
+            CaRequest::Enrol(applicant, application) => {
+                Reply::Grant(self.enrol(applicant, application, wait).await?.into())
+            }
+            CaRequest::Found(founding) => self.found(founding, wait).await.map(|()| Reply::Done)?,
+            CaRequest::CreateJoinToken(is_for_servers, lifetime, uses) => {
+                Reply::JoinToken(self.create_join_token(*is_for_servers, *lifetime, *uses, wait).await?.into())
+            }
+            CaRequest::RevokeJoinToken(id) => self.revoke_join_token(*id, wait).await.map(|()| Reply::Done)?,
+            CaRequest::RemoveNode(name) => self.remove_node(name, wait).await.map(|()| Reply::Done)?,
+            CaRequest::Overview => Reply::Cluster(self.overview(wait).await?.into()),
+            CaRequest::Rotate if is_for_joining => {
+                self.replace_all_keys(wait).await?;
+                Reply::Roots(self.all_roots())
+            }
+            // Such a certificate would belong to no node of the roster, so it could not be revoked.
+            CaRequest::Sign(_) | CaRequest::Introduce(..) if is_for_joining => {
+                return Err(Refusal::denied("nodes join this cluster with a join token"));
+            }
             CaRequest::Roots => {
                 self.role.ready(Consistency::Default, wait).await?;
                 Reply::Roots(self.all_roots())
@@ -68,7 +87,7 @@ impl Ca {
         state.ca().iter().flat_map(|ca| ca.trusted(now_ms)).cloned().collect()
     }
 
-    async fn signer(&self, wait: LeaderWait) -> Result<Signer<'_>, Refusal> {
+    pub(super) async fn signer(&self, wait: LeaderWait) -> Result<Signer<'_>, Refusal> {
         let leader = self.role.lead(wait).await?;
         let text = "the leader issues no certificates; set auto_encrypt.allow_tls or auto_config.authorization";
         let issuing = self.issuing.as_ref().ok_or_else(|| Refusal::Other(text.to_owned()))?;
@@ -94,7 +113,7 @@ impl Ca {
         };
         let certificate = self.workers.run(sign).await?.map_err(not_made)?;
         info!(node, serial = %serial.simple(), "issued a certificate");
-        Ok(Grant { certificate, roots: self.trusted_roots(), configuration: None, token: None })
+        Ok(Grant { certificate, roots: self.trusted_roots(), configuration: None, token: None, access: None })
     }
 
     async fn introduce(
@@ -182,7 +201,7 @@ impl Ca {
         let serial = self.local.host.random.uuid();
         let valid = self.validity(issuing, issuing.root_lifetime);
         let trusted_until_ms = valid.end;
-        let server_name = format!("server.{}.{}", self.local.datacenter(), issuing.domain);
+        let server_name = issuing.server_name(self.local.datacenter());
         let created = self.workers.run(move || agents::create_root(serial, valid, &server_name)).await?;
         let (certificate, key) = created.map_err(not_made)?;
         // If it is this clock that is slow, the old root is good, and must outlast the correction.
@@ -191,21 +210,19 @@ impl Ca {
         let retire = |root: &Root| Root { trusted_until_ms: root.trusted_until_ms.min(last_expiry_ms), ..root.clone() };
         let retired = old.trusted(self.local.host.wall.now_ms()).map(retire);
         let roots = std::iter::once(Root { certificate, trusted_until_ms }).chain(retired).collect();
-        let operation = Operation::SetCa(BuiltInCa { roots, key, revision: old.revision + 1 }.into());
+        let operation = Operation::SetCa(BuiltInCa { roots, key, revision: old.revision + 1, cluster: None }.into());
         if let Response::Flag(true) = leader.commit(&operation).await? {
             info!(serial = %serial.simple(), "new CA root is active");
         }
         Ok(self.store.published().ca().cloned().unwrap_or_default())
     }
 
-    /// From now on, even by a clock that is somewhat slow, for this long.
     fn validity(&self, issuing: &Issuing, lifetime: Duration) -> agents::Validity {
-        let now_ms = self.local.host.wall.now_ms();
-        now_ms.saturating_sub(issuing.leeway().as_millis() as u64)..now_ms + lifetime.as_millis() as u64
+        issuing.validity(self.local.host.wall.now_ms(), lifetime)
     }
 }
 
-fn not_made(error: quorate_ca::Error) -> Refusal {
+pub(super) fn not_made(error: quorate_ca::Error) -> Refusal {
     Refusal::Other(format!("the certificate can't be made: {error}"))
 }
 
@@ -224,7 +241,7 @@ async fn until_followers_commit(server: &Server) {
     sleep(FOLLOWERS_POLL).await;
 }
 
-fn addresses_of_servers(server: &Server) -> Vec<IpAddr> {
+pub(super) fn addresses_of_servers(server: &Server) -> Vec<IpAddr> {
     let servers = server.status().servers.into_iter();
     servers.filter_map(|server| Some(server.address.parse::<SocketAddr>().ok()?.ip())).collect()
 }

@@ -9,11 +9,11 @@ use std::time::Duration;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_peer::DialProblem;
-use quorate_protocol::{Applicant, BoxFuture, CaRequest, Caller, Grant, message};
-use quorate_state::{Format, Secret};
+use quorate_protocol::{Applicant, BoxFuture, CaRequest, Caller, Grant, Refusal, message};
+use quorate_state::{FORMAT_OF_JOINING, Format};
 use tokio::time::sleep;
 
-use super::{Credential, Enrolment, files, grant};
+use super::{Credential, Enrolment, Failure, files, grant};
 
 /// The format in which an agent enrols: the first that can express it. It can't know yet what the servers read.
 const FORMAT_OF_CERTIFICATES: Format = 5;
@@ -38,7 +38,7 @@ pub trait FallbackRegistrar: Send + Sync + 'static {
 }
 
 /// What the cluster has decided. No other server would decide differently.
-type Decision = Result<Grant, String>;
+type Decision = Result<Grant, Failure>;
 
 impl Enrolment {
     /// Asks at these addresses, and then at those that are looked up.
@@ -47,11 +47,9 @@ impl Enrolment {
         applicant: Applicant,
         agent: &Caller,
         addresses: &[String],
-    ) -> Result<Grant, String> {
-        let (request, caller) = match self.intro_token()? {
-            Some(token) => (CaRequest::Introduce(applicant, token), Caller::anonymous()),
-            None => (CaRequest::Sign(applicant), agent.clone()),
-        };
+    ) -> Result<Grant, Failure> {
+        let request = self.first_request(applicant)?;
+        let caller = if self.credential.is_agent_token() { agent.clone() } else { Caller::anonymous() };
         let mut problems = Vec::new();
         if let Some(decision) = self.first_decision(addresses, &request, &caller, &mut problems).await {
             return decision;
@@ -67,17 +65,18 @@ impl Enrolment {
                 Err(problem) => problems.push(format!("{}: {problem}", discovery.name())),
             }
         }
-        Err(problems.join("; "))
+        Err(problems.join("; ").into())
     }
 
-    fn intro_token(&self) -> Result<Option<Secret>, String> {
+    fn first_request(&self, applicant: Applicant) -> Result<CaRequest, String> {
         match &self.credential {
-            Credential::AgentToken => Ok(None),
-            Credential::IntroToken(token) => Ok(Some(token.clone())),
+            Credential::AgentToken => Ok(CaRequest::Sign(applicant)),
+            Credential::Joining(joiner) => Ok(CaRequest::Enrol(applicant, joiner.application())),
+            Credential::IntroToken(token) => Ok(CaRequest::Introduce(applicant, token.clone())),
             Credential::IntroTokenFile(path) => {
                 let token = files::read(&*self.host.disk, path).and_then(|it| it.ok_or(io::ErrorKind::NotFound.into()));
                 let token = token.map_err(|error| format!("{}: {error}", path.display()))?;
-                Ok(Some(token.exposed.trim().into()))
+                Ok(CaRequest::Introduce(applicant, token.exposed.trim().into()))
             }
         }
     }
@@ -90,7 +89,7 @@ impl Enrolment {
         problems: &mut Vec<String>,
     ) -> Option<Decision> {
         // An introduction may create a token, so only one is under way.
-        let may_overlap = self.credential == Credential::AgentToken;
+        let may_overlap = self.credential.is_agent_token();
         let greetings = Vec::from_iter(addresses.iter().map(|_| AtomicBool::new(false)));
         let mut addresses = addresses.iter().zip(&greetings);
         let mut attempts = FuturesUnordered::new();
@@ -120,6 +119,9 @@ impl Enrolment {
         caller: &Caller,
         greeted: &AtomicBool,
     ) -> Result<Decision, String> {
+        if self.joiner().is_some() {
+            return self.join_at(address, request, greeted).await;
+        }
         let encoded = message::encode_request(&self.request(request.clone(), caller), FORMAT_OF_CERTIFICATES);
         let encoded = encoded.map_err(|error| error.to_string())?;
         let mut own = pin!(quorate_peer::enrol(&self.host, &self.tls, address, &encoded, greeted));
@@ -146,6 +148,19 @@ impl Enrolment {
                 granted.map(Ok).map_err(|problem| format!("{error}; asked as {}: {problem}", registrar.kind()))
             }
             Err(error) => Err(error.to_string()),
+        }
+    }
+
+    /// Only a denial is the cluster's decision. A server that has no leader may be the only one without.
+    async fn join_at(&self, address: &str, request: &CaRequest, greeted: &AtomicBool) -> Result<Decision, String> {
+        self.trust_pinned(address).await?;
+        let encoded = message::encode_request(&self.request(request.clone(), &Caller::anonymous()), FORMAT_OF_JOINING);
+        let encoded = encoded.map_err(|error| error.to_string())?;
+        let reply = quorate_peer::enrol(&self.host, &self.tls, address, &encoded, greeted).await;
+        match message::decode_reply(&reply.map_err(|error| error.to_string())?).map_err(|error| error.to_string())? {
+            Ok(reply) => Ok(grant(reply)),
+            Err(denial @ Refusal::Denied(_)) => Ok(Err(Failure::Denied(denial.to_string()))),
+            Err(refusal) => Err(format!("{address}: {refusal}")),
         }
     }
 

@@ -12,6 +12,7 @@ use quorate_state::Secret;
 
 const CERTIFICATE: &str = "agent.pem";
 const ROOTS: &str = "roots.pem";
+const MEMBERSHIP: &str = "cluster.json";
 const CONFIGURATION: &str = "auto-config.json";
 /// The most that is read of a file. The largest certificate has a quarter of that.
 const FILE_BYTES_MAX: usize = 64 << 10;
@@ -34,6 +35,17 @@ impl IssuedFiles {
     /// The configuration that came for its intro token.
     pub fn configuration(&self) -> PathBuf {
         self.0.join(CONFIGURATION)
+    }
+
+    /// What a node needs to belong to the cluster that it has joined with a token.
+    pub fn membership(&self) -> PathBuf {
+        self.0.join(MEMBERSHIP)
+    }
+
+    /// After `Ok`, the text survives a crash.
+    pub(super) fn save_membership(&self, disk: &dyn Disk, text: &str) -> io::Result<()> {
+        text_file::replace(disk, &self.0, MEMBERSHIP, text)?;
+        self.0.parent().map_or(Ok(()), |parent| disk.sync_directory(parent))
     }
 
     /// Keeps a grant. `own` is the text of the key and the certificate. After `Ok`, all of it survives a crash.

@@ -1,4 +1,5 @@
-//! How a client agent gets its certificate from the servers, and keeps it fresh.
+//! How an agent gets its certificate from the servers, and keeps it fresh. That is a client agent with a token or an
+//! intro token, or any node of a cluster that is joined with tokens (`joining`).
 //!
 //! The first certificate is asked for before the node starts, on a connection that can do nothing else. Later ones are
 //! asked for like anything else. If that fails, the agent enrols again as it did the first time. So it recovers by
@@ -9,7 +10,10 @@
 mod asking;
 mod files;
 mod inherited;
+mod joining;
+mod membership;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -25,6 +29,8 @@ use tracing::{info, warn};
 
 pub use self::asking::FallbackRegistrar;
 pub use self::files::IssuedFiles;
+pub use self::joining::{Entry, Init, Joiner};
+pub use self::membership::Membership;
 use crate::acl::AgentToken;
 use crate::certificates::identities::Identities;
 use crate::certificates::requester::Requester;
@@ -63,8 +69,8 @@ pub struct Enrolment {
     pub files: IssuedFiles,
 }
 
-/// What a client agent shows for its first certificate.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// What an agent shows for its first certificate.
+#[derive(Clone, derive_more::Debug)]
 pub enum Credential {
     /// Its agent token: Consul's `auto_encrypt`.
     AgentToken,
@@ -72,6 +78,29 @@ pub enum Credential {
     IntroToken(Secret),
     /// An intro token in a file, which is read for each attempt.
     IntroTokenFile(PathBuf),
+    /// A join token, and from then on a secret of its own.
+    Joining(#[debug(skip)] Arc<Joiner>),
+}
+
+impl Credential {
+    /// Whether it is the agent token, and so nothing but a certificate comes back.
+    pub fn is_agent_token(&self) -> bool {
+        matches!(self, Self::AgentToken)
+    }
+}
+
+/// Why there is no new certificate.
+#[derive(Debug, derive_more::Display)]
+enum Failure {
+    /// The cluster has refused a node that joins with a token. Asking again won't help.
+    Denied(String),
+    Other(String),
+}
+
+impl<T: Into<String>> From<T> for Failure {
+    fn from(problem: T) -> Self {
+        Self::Other(problem.into())
+    }
 }
 
 /// When a certificate should be renewed, in milliseconds since the Unix epoch.
@@ -82,9 +111,12 @@ impl Enrolment {
     /// Presents the certificate that was kept, even if it has expired. If there is none, asks the servers until one
     /// issues it. `agent` has the agent token.
     pub async fn begin(&self, agent: &Caller) -> io::Result<Renewal> {
+        let failed = |failure: Failure| io::Error::other(failure.to_string());
+        if let Some(joiner) = self.joiner() {
+            return self.begin_joining(joiner).await.map_err(failed);
+        }
         let kept = |path: PathBuf| files::read(&*self.host.disk, &path);
-        let has_configuration =
-            self.credential == Credential::AgentToken || kept(self.files.configuration())?.is_some();
+        let has_configuration = self.credential.is_agent_token() || kept(self.files.configuration())?.is_some();
         if let Some(own) = kept(self.files.certificate())?.filter(|_| has_configuration) {
             match self.present(&own) {
                 Ok((valid, true)) => return Ok(self.renewal(&valid)),
@@ -92,81 +124,128 @@ impl Enrolment {
                 Err(problem) => warn!(problem, "the certificate in the data directory can't be used"),
             }
         }
+        self.obtain_first(agent).await.map_err(failed)
+    }
+
+    /// Asks until the servers issue a certificate, or deny it for good.
+    async fn obtain_first(&self, agent: &Caller) -> Result<Renewal, Failure> {
         info!("asking the servers for a certificate");
         let mut pause = PAUSE_MIN;
         loop {
-            match self.obtain(|applicant| self.enrol(applicant, agent, &self.servers)).await {
+            match self.obtain(async |applicant| self.enrol(applicant, agent, &self.addresses(Vec::new())).await).await {
                 Ok((renewal, _)) => return Ok(renewal),
-                Err(problem) => warn!(problem, "there is no certificate yet; this agent waits for one"),
+                Err(Failure::Other(problem)) => warn!(problem, "there is no certificate yet; this agent waits for one"),
+                Err(denied) => return Err(denied),
             }
             self.pause(&mut pause).await;
         }
     }
 
+    /// Where to ask: at these servers, at those that were last known, and at the configured addresses.
+    fn addresses(&self, live: Vec<String>) -> Vec<String> {
+        let saved = self.joiner().map(|joiner| joiner.membership().servers).unwrap_or_default();
+        let mut seen = BTreeSet::new();
+        live.into_iter().chain(saved).chain(self.servers.clone()).filter(|it| seen.insert(it.clone())).collect()
+    }
+
     /// Renews the certificate for as long as the agent runs: when it is due, and when a server refuses it. `renewed` is
     /// called after the files have changed.
-    pub async fn keep(self, identities: Arc<Identities>, mut due: Renewal, renewed: impl Fn(&Grant)) {
+    pub async fn keep(self, identities: Arc<Identities>, due: Renewal, renewed: impl Fn(&Grant)) {
+        tokio::join!(self.keep_renewing(&identities, due, renewed), self.follow_removals(&identities.node));
+    }
+
+    async fn keep_renewing(&self, identities: &Identities, mut due: Renewal, renewed: impl Fn(&Grant)) {
+        let node = &identities.node;
         let mut pause = PAUSE_MIN;
         loop {
+            self.use_keys(node).await;
             let since = Instant::now();
             let is_refused = tokio::select! {
+                biased;
                 () = self.until(due) => false,
-                () = self.root_replaced(&identities) => false,
+                () = self.root_replaced(identities) => false,
+                () = self.outdated(node) => false,
                 () = self.tls.refused() => true,
             };
             if is_refused {
                 info!("a server refused this agent's certificate; asking for a new one");
             }
-            match self.obtain(|applicant| self.renew(applicant, &identities.node)).await {
+            match self.obtain(|applicant| self.renew(applicant, node)).await {
                 Ok((renewal, grant)) => {
                     due = renewal;
                     renewed(&grant);
+                    self.use_keys(node).await;
                     // A server that refused the last one right away may refuse this one too.
                     if !is_refused || since.elapsed() > PAUSE_MAX {
                         pause = PAUSE_MIN;
                     }
                 }
-                Err(problem) => warn!(problem, "renewing this agent's certificate failed"),
+                Err(problem) => {
+                    warn!(%problem, "renewing this agent's certificate failed");
+                    if let Some(grant) = self.bridge_outage().await {
+                        renewed(&grant);
+                    }
+                    // What has called for a renewal may not happen again.
+                    due = Renewal(0);
+                }
             }
             self.pause(&mut pause).await;
         }
     }
 
+    /// Has a server sign for itself if its certificate is old. Without one, it could not help to elect a leader.
+    async fn bridge_outage(&self) -> Option<Grant> {
+        let joiner = self.joiner().filter(|joiner| joiner.membership().ca_key.is_some())?;
+        let (valid, _) = agents::inspect(self.tls.issued_chain().first()?, &self.names)?;
+        if self.host.wall.now_ms() < valid.start.midpoint(valid.end) {
+            return None;
+        }
+        Some(self.obtain(async |applicant| self.sign_itself(joiner, applicant)).await.ok()?.1)
+    }
+
     /// Makes a key, has `ask` get a certificate for it, and keeps and presents both.
-    async fn obtain<Asking: Future<Output = Result<Grant, String>>>(
+    async fn obtain<Asking: Future<Output = Result<Grant, Failure>>>(
         &self,
         ask: impl FnOnce(Applicant) -> Asking,
-    ) -> Result<(Renewal, Grant), String> {
+    ) -> Result<(Renewal, Grant), Failure> {
         let (key, public_key) = agents::create_key().map_err(|error| format!("no key can be made: {error}"))?;
         let grant =
             ask(Applicant { names: self.names.clone(), public_key, private_key: LocalKey(key.clone()) }).await?;
-        let own = Secret { exposed: key.exposed + &grant.certificate };
+        self.remember_grant(&grant).await?;
+        let chain = self.joiner().map(|joiner| joiner.membership().chain.concat()).unwrap_or_default();
+        let own = Secret { exposed: key.exposed + &grant.certificate + &chain };
         let (valid, _) = self.present(&own)?;
         let files = self.files.clone();
         let disk = self.host.disk.clone();
         let saved = self.host.offload(move || files.save(&*disk, &grant, &own).map(|()| grant)).await;
         let saved = saved.ok_or("this agent is stopping")?;
         let grant = saved.map_err(|error| format!("{}: {error}", self.files.0.display()))?;
-        info!("got a certificate from the servers");
+        info!("got a new certificate");
         let soonest_ms = self.host.wall.now_ms() + valid.end.saturating_sub(valid.start) / KEPT_PART;
         Ok((Renewal(self.renewal(&valid).0.max(soonest_ms)), grant))
     }
 
     /// Asks with the current certificate, and if that fails, without.
-    async fn renew(&self, applicant: Applicant, node: &Requester) -> Result<Grant, String> {
+    async fn renew(&self, applicant: Applicant, node: &Requester) -> Result<Grant, Failure> {
         let agent = node.acl.tokens.for_use(AgentToken::Agent);
-        let request = self.request(CaRequest::Sign(applicant.clone()), &agent);
+        let request = match self.joiner() {
+            Some(joiner) => {
+                self.request(CaRequest::Enrol(applicant.clone(), joiner.application()), &Caller::anonymous())
+            }
+            None => self.request(CaRequest::Sign(applicant.clone()), &agent),
+        };
+        let live = Vec::from_iter(node.live_servers().iter().map(ToString::to_string));
         let refusal = match self.has_expired_service_certificate() {
             true => "the certificate has expired".to_owned(),
+            // The request would only wait for a server that this node may be unable to find.
+            false if self.joiner().is_some() && live.is_empty() => "gossip knows no server".to_owned(),
             false => match (node.send)(request).await {
                 Ok(reply) => return grant(reply),
                 Err(refusal) => refusal.to_string(),
             },
         };
-        let mut addresses: Vec<String> = node.live_servers().iter().map(ToString::to_string).collect();
-        let others: Vec<String> = self.servers.iter().filter(|other| !addresses.contains(other)).cloned().collect();
-        addresses.extend(others);
-        self.enrol(applicant, &agent, &addresses).await.map_err(|problems| format!("{refusal}; {problems}"))
+        let enrolled = self.enrol(applicant, &agent, &self.addresses(live)).await;
+        enrolled.map_err(|problems| format!("{refusal}; {problems}").into())
     }
 
     fn request(&self, request: CaRequest, caller: &Caller) -> Request {
@@ -179,7 +258,11 @@ impl Enrolment {
         let certificate = chain.first().ok_or("there is no certificate")?;
         let inspected = agents::inspect(certificate, &self.names).ok_or("the certificate is malformed")?;
         let key = quorate_tls::pem::private_key(own.exposed.as_bytes()).map_err(|_| "there is no key")?;
-        self.tls.present(&OwnCertificate::new(chain, &key).map_err(|_| "the key is not the certificate's")?);
+        let own = OwnCertificate::new(chain, &key).map_err(|_| "the key is not the certificate's")?;
+        match self.joiner() {
+            Some(joiner) => self.manage(joiner, own)?,
+            None => self.tls.present(&own),
+        }
         Ok(inspected)
     }
 
@@ -203,9 +286,9 @@ impl Enrolment {
     }
 }
 
-fn grant(reply: Reply) -> Result<Grant, String> {
+fn grant(reply: Reply) -> Result<Grant, Failure> {
     match reply {
         Reply::Grant(grant) => Ok(*grant),
-        _ => Err("the server's answer is not a certificate".to_owned()),
+        _ => Err("the server's answer is not a certificate".into()),
     }
 }

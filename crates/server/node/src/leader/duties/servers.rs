@@ -220,7 +220,11 @@ fn zone(name: &str, config: &Autopilot, state: &State) -> Option<String> {
 }
 
 fn pool_servers(leader: &Leader) -> Arc<[Server]> {
-    leader.gossip.as_ref().map(members::servers).unwrap_or_default()
+    let pool = leader.gossip.as_ref().map(members::servers).unwrap_or_default();
+    let state = leader.store.published();
+    // A server that was removed can gossip until its key is replaced, and must not be added again.
+    let Some(roster) = state.roster() else { return pool };
+    pool.iter().filter(|server| roster.node(&server.name).is_some_and(|node| node.is_server)).cloned().collect()
 }
 
 fn observe(leader: &Leader, history: &mut History) -> Vec<Observed> {

@@ -132,7 +132,7 @@ pub(crate) fn acl_entries() -> [(&'static str, AclEntry); 5] {
 
 pub(crate) fn ca() -> BuiltInCa {
     let roots = vec![Root { certificate: "root".into(), trusted_until_ms: 300 }];
-    BuiltInCa { roots, key: "sesame".into(), revision: 2 }
+    BuiltInCa { roots, key: "sesame".into(), revision: 2, cluster: None }
 }
 
 fn acl_operations() -> Vec<(&'static str, Operation)> {
@@ -182,6 +182,7 @@ pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
             ("query-delete", Operation::QueryDelete(query().id)),
         ],
         5 => [acl_operations(), vec![("set-authority", Operation::SetCa(ca().into()))]].concat(),
+        19 => super::joining::operations(),
         16 => super::history::operations(),
         15 => super::gateways::operations(),
         11 => super::migration::operations(),
@@ -207,6 +208,7 @@ pub(crate) fn records(since: Format) -> Vec<(&'static str, Record)> {
         ],
         4 => vec![("query", Record::Query(query().into())), ("mark-queries", Record::Mark(Topic::Queries, 4))],
         5 => [acl_records(), vec![("authority", Record::Ca(ca().into()))]].concat(),
+        19 => super::joining::records(),
         16 => super::history::records(),
         15 => super::gateways::records(),
         11 => super::migration::records(),

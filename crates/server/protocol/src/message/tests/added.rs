@@ -19,6 +19,7 @@ pub(super) fn requests(since: Format) -> Vec<(String, Request)> {
         3 => bodies_of_format_3(),
         4 => bodies_of_format_4(),
         5 => [bodies_of_format_5(), summary_queries()].concat(),
+        19 => crate::codec::tests::joining::requests(),
         18 => super::dry_run::requests(),
         16 => crate::codec::tests::history::requests(),
         15 => crate::codec::tests::gateways::requests(),
@@ -133,7 +134,8 @@ fn certificates() -> [(String, Body); 4] {
 fn replies_of_format_5() -> Vec<(&'static str, Reply)> {
     let configuration = Some("{}".into());
     let agent_token = Some("sesame".into());
-    let grant = Grant { certificate: "leaf".into(), roots: ca().roots, configuration, token: agent_token };
+    let grant =
+        Grant { certificate: "leaf".into(), roots: ca().roots, configuration, token: agent_token, access: None };
     let answer = Indexed::new(300, Answer::Acl(acl_entries().map(|(_, entry)| entry).into())).filtered(true);
     let holder = Holder {
         accessor: token().accessor,
@@ -202,6 +204,7 @@ fn execution() -> Execution {
 /// The replies introduced in this format, by name.
 pub(super) fn replies(since: Format) -> Vec<(&'static str, Reply)> {
     match since {
+        19 => crate::codec::tests::joining::replies(),
         18 => super::dry_run::replies(),
         17 => super::onsets::replies(),
         16 => crate::codec::tests::history::replies(),

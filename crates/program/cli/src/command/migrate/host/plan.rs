@@ -11,9 +11,10 @@ use quorate_state::CheckStatus;
 use tokio::process::Command;
 
 use super::super::text::list;
-use super::super::unit::{self, Process};
+use super::super::unit::Process;
 use super::holdings::{Holdings, text};
 use super::{DIRECTORY_COMMENT, Local, Program, checks};
+use crate::command::systemd;
 
 #[derive(Default)]
 pub(super) struct Plan {
@@ -95,7 +96,7 @@ impl Plan {
         // Other characters would need systemd's quoting.
         let is_plain = |path: &&str| path.chars().all(|it| it.is_ascii_alphanumeric() || "/._-+".contains(it));
         let quorate = self.quorate.to_str().filter(is_plain).ok_or("install this program in /usr/local/bin first")?;
-        if unit::output(Command::new(quorate).arg("version").uid(process.user).gid(process.group)).await.is_err() {
+        if systemd::output(Command::new(quorate).arg("version").uid(process.user).gid(process.group)).await.is_err() {
             self.obstacles.push(format!("the agent's user can't run {quorate}; install it in /usr/local/bin"));
         }
         if capabilities(&process.program).is_some_and(|needed| capabilities(&self.quorate) != Some(needed)) {

@@ -80,8 +80,7 @@ impl Participant<'_> {
         !self.member.saved.members.is_empty()
     }
 
-    /// Deletes the saved members and keys. Outside the pool it misses changes to the keys, so it will enter with those
-    /// of the LAN pool.
+    /// Deletes the saved members.
     pub async fn forget_pool(&self) {
         let Some(directory) = self.member.directory.clone() else { return };
         let disk = self.member.host.disk.clone();
@@ -90,9 +89,15 @@ impl Participant<'_> {
             if !saved.members.is_empty() {
                 Saved::new(saved.federation, std::iter::empty()).save(&*disk, &directory);
             }
-            disk.remove(&directory.join(keyring::FILE))
         };
-        if let Some(Err(error)) = self.member.host.offload(forget).await
+        self.member.host.offload(forget).await;
+    }
+
+    /// Outside the pool it misses changes to the keys, so it enters with those of the LAN pool.
+    async fn forget_keys(&self) {
+        let Some(file) = self.member.directory.as_ref().map(|directory| directory.join(keyring::FILE)) else { return };
+        let disk = self.member.host.disk.clone();
+        if let Some(Err(error)) = self.member.host.offload(move || disk.remove(&file)).await
             && error.kind() != std::io::ErrorKind::NotFound
         {
             tracing::warn!(%error, "can't delete the old keys of the WAN pool");
@@ -107,6 +112,7 @@ impl Participant<'_> {
     /// Stops its member of the pool, and goes on as the one that `start` makes.
     pub async fn restart(&self, start: &(dyn Fn(Settings) -> Result<Gossip, StartError> + Sync)) {
         self.wan().gossip().stop().await;
+        self.forget_keys().await;
         loop {
             match start(with_keys(&self.wan().settings, self.lan)) {
                 Ok(gossip) => return self.wan().set_gossip(gossip).await,

@@ -4,16 +4,17 @@ use quorate_api::{AutopilotConfiguration, AutopilotHealth, CaRoot, Keyring, Keyr
 
 use super::prelude::*;
 use crate::routes::autopilot::StateView;
+use crate::routes::cluster::{ClusterView, NewTokenView};
 use crate::routes::doctor::DiagnosisView;
 use crate::routes::raft::Configuration;
 use crate::routes::upgrade::UpgradeView;
 
 const INTRODUCTION: &str = "
-Manage the servers: Raft, autopilot, upgrades, the keys of gossip and the CA of client agents. Most of these routes
+Manage the servers: Raft, autopilot, upgrades, the keys of gossip, join tokens and the CA of agents. Most of these routes
 are also commands of `quorate operator`. Autopilot is the leader's duty to promote new servers and remove dead ones.";
 
 pub(super) fn topic() -> Topic {
-    let operations = [doctor(), raft(), autopilot(), upgrades(), keyring(), agent_ca(), vec![usage()]]
+    let operations = [doctor(), raft(), autopilot(), upgrades(), keyring(), joining(), agent_ca(), vec![usage()]]
         .into_iter()
         .flatten()
         .collect();
@@ -101,6 +102,26 @@ fn keyring() -> Vec<Operation> {
     ]
 }
 
+fn joining() -> Vec<Operation> {
+    let operations = [
+        get("/v1/operator/cluster", "read_cluster", "List the nodes and the join tokens")
+            .about("This and the next three routes are for [a cluster that is joined with tokens](../../operating/joining.md).")
+            .answers(answer::<ClusterView>(), "Who has joined, and who may."),
+        put("/v1/operator/cluster/token", "create_join_token", "Create a join token")
+            .about("It needs `operator` write too.")
+            .answers(answer::<NewTokenView>(), "The token."),
+        delete("/v1/operator/cluster/token/{id}", "revoke_join_token", "Revoke a join token")
+            .about("The nodes that have used it stay.")
+            .answers_empty(200, "It is revoked."),
+        delete("/v1/operator/cluster/node/{node}", "remove_joined_node", "Remove a node")
+            .about("Its certificate and its token stop working at once. Then the keys that it knows are replaced.")
+            .answers_empty(200, "It is removed."),
+    ];
+    operations
+        .map(|it| it.fails(500, "The cluster was not made with `-init`, or the text says what is missing."))
+        .into()
+}
+
 fn agent_ca() -> Vec<Operation> {
     let roots = |operation: Operation| {
         operation.answers(list(answer::<CaRoot>()), "The trusted roots, if any, the active one first.")
@@ -110,7 +131,7 @@ fn agent_ca() -> Vec<Operation> {
             "These belong to [the CA that signs the certificates of client agents](../../operating/security.md).",
         ),
         roots(post("/v1/operator/ca/rotate", "rotate_agent_root", "Rotate the root for client agents"))
-            .about("Agents follow at their next renewal.")
+            .about("Agents follow at their next renewal. A cluster that is joined with tokens follows at once, and replaces its gossip key too.")
             .fails(500, "The CA can't be rotated now; the text says why."),
     ]
 }

@@ -1,0 +1,146 @@
+//! `cluster`: makes a cluster that is joined with tokens, and manages who belongs to it.
+
+mod app_token;
+mod machine;
+mod tokens;
+
+use std::ffi::OsString;
+use std::time::Duration;
+
+use quorate_api::client::{Client, Query};
+use quorate_ca::InitSecret;
+use serde::Deserialize;
+
+pub use self::tokens::Place;
+use super::connect::{get, local};
+use super::output::{Failure, at_most_one, note, print, print_block, table, text};
+use crate::agent::Agent;
+use crate::flags::{BareFlags, ClusterCommand, HttpFlags, JoinTokenCommand};
+
+/// The file in the first server's data directory that has the cluster's first management token.
+pub const MANAGEMENT_TOKEN_FILE: &str = "management-token";
+
+const ROUTE: &str = "/v1/operator/cluster";
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// After how many polls the nodes are named that a rotation waits for.
+const POLLS_PER_NOTE: u32 = 40;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Overview {
+    nodes: Vec<Node>,
+    join_tokens: Vec<tokens::Listed>,
+    rotating: bool,
+    behind: Vec<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Node {
+    name: String,
+    server: bool,
+    joined_at: String,
+}
+
+pub(super) async fn run(command: ClusterCommand, agent: &dyn Agent) -> Result<(), Failure> {
+    match command {
+        ClusterCommand::AppToken(flags) => app_token::create(flags).await,
+        ClusterCommand::Init(flags) => machine::init(&flags, agent).await,
+        ClusterCommand::Join(flags) => machine::join(&flags, agent).await,
+        ClusterCommand::Remove(flags) => remove(flags).await,
+        ClusterCommand::Rotate(flags) => rotate(&flags).await,
+        ClusterCommand::Secrets => secrets(),
+        ClusterCommand::Status(flags) => print_block(describe(&overview(&connect(&flags).await?).await?)),
+        ClusterCommand::Token(JoinTokenCommand::Create(flags)) => tokens::create(&flags).await,
+        ClusterCommand::Token(JoinTokenCommand::Revoke(flags)) => tokens::revoke(flags).await,
+    }
+}
+
+async fn connect(flags: &HttpFlags) -> Result<Client, Failure> {
+    local(flags.client().await?, flags).await
+}
+
+fn argument(arguments: Vec<OsString>, what: &str) -> Result<String, Failure> {
+    let given = at_most_one(arguments)?.filter(|argument| !argument.is_empty());
+    text(given.ok_or_else(|| Failure::new(format!("Missing {what}")))?)
+}
+
+async fn delete(client: &Client, path: &str, failed: &str) -> Result<(), Failure> {
+    let answer = client.raw_delete(&format!("{ROUTE}/{path}")).await.and_then(|answer| answer.success());
+    answer.map(drop).map_err(Failure::of(failed))
+}
+
+async fn overview(client: &Client) -> Result<Overview, Failure> {
+    get(client, ROUTE, &[], &Query::default(), "Error reading the cluster").await
+}
+
+fn role(is_server: bool) -> String {
+    if is_server { "server" } else { "client" }.to_owned()
+}
+
+fn describe(Overview { nodes, join_tokens, rotating, behind }: &Overview) -> String {
+    let rows = nodes.iter().map(|node| vec![node.name.clone(), role(node.server), node.joined_at.clone()]);
+    let mut parts = vec![table(&["Node", "Role", "Joined"], rows)];
+    if !join_tokens.is_empty() {
+        parts.push(table(&["JoinToken", "Role", "Expires", "UsesLeft"], join_tokens.iter().map(tokens::Listed::row)));
+    }
+    parts.extend(rotating.then(|| waiting_for(behind)));
+    parts.join("\n\n")
+}
+
+fn waiting_for(behind: &[String]) -> String {
+    const NAMED_MAX: usize = 5;
+    match behind.len() {
+        0 => "The keys are being replaced.".to_owned(),
+        count => {
+            format!("The keys are being replaced. Waiting for {count} nodes: {:?}", &behind[..count.min(NAMED_MAX)])
+        }
+    }
+}
+
+async fn remove(flags: BareFlags) -> Result<(), Failure> {
+    let node = argument(flags.arguments, "the name of the node")?;
+    let client = connect(&flags.http).await?;
+    delete(&client, &format!("node/{node}"), "Error removing the node").await?;
+    print(format!("Removed {node}: its certificate and its token no longer work."))?;
+    until_rotated(&client).await?;
+    print("The keys that it knew are replaced.")
+}
+
+async fn rotate(flags: &HttpFlags) -> Result<(), Failure> {
+    let client = connect(flags).await?;
+    // Other clusters would replace only the root of their client agents.
+    overview(&client).await?;
+    client.ca_rotate().await.map_err(Failure::of("Error starting the rotation"))?;
+    until_rotated(&client).await?;
+    print("The CA and the gossip key are replaced. Nodes that are off catch up when they return.")
+}
+
+/// The leader ends each step after a time-out, so this ends too.
+async fn until_rotated(client: &Client) -> Result<(), Failure> {
+    let mut polls = 0;
+    loop {
+        let overview = overview(client).await;
+        let overview = overview.map_err(|it| it.reworded(|why| format!("{why}; the rotation goes on by itself")))?;
+        if !overview.rotating {
+            return Ok(());
+        }
+        polls += 1;
+        if polls % POLLS_PER_NOTE == 0 {
+            note(waiting_for(&overview.behind));
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn secrets() -> Result<(), Failure> {
+    let secret = InitSecret::generate().map_err(Failure::of("Error making a key"))?;
+    print_block(format!(
+        "# For servers.\nQUORATE_INIT_SECRET={}\n# For client agents.\nQUORATE_JOIN_TOKEN={}\n\
+         # For operators: the management token.\nCONSUL_HTTP_TOKEN={}",
+        secret.text().exposed,
+        secret.invitation(false).text().exposed,
+        secret.management_token().exposed,
+    ))
+}

@@ -1,0 +1,152 @@
+//! `cluster init` and `cluster join`: set up the agent that systemd runs on this machine.
+//!
+//! They add one file to its configuration. It has a secret only until the agent has started; after a failure it is gone.
+
+use std::io::{self, Write as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
+use std::path::{Path, PathBuf};
+
+use quorate_api::client::{Client, ClientSettings};
+use quorate_ca::{InitSecret, Invitation};
+use quorate_config::network::Machine;
+use quorate_config::settings::Mode;
+use quorate_config::{Purpose, Settings, Sources, input, introduced};
+use quorate_node::Membership;
+use serde_json::{Value, json};
+use tokio::process::Command;
+
+use super::MANAGEMENT_TOKEN_FILE;
+use super::tokens::New;
+use crate::agent::Agent;
+use crate::command::output::{Failure, print, print_block};
+use crate::command::systemd::{output, systemctl};
+use crate::flags::{ClusterInitFlags, ClusterJoinFlags, MachineFlags};
+
+/// It sorts after the package's `quorate.hcl`, and so overrides it.
+const FILE: &str = "quorate_cluster.json";
+
+pub(super) async fn init(flags: &ClusterInitFlags, agent: &dyn Agent) -> Result<(), Failure> {
+    if flags.servers == 0 {
+        return Err(Failure::new("-servers must be at least 1"));
+    }
+    // With a secret of ours, the agent prints no tokens to the journal.
+    let secret = InitSecret::generate().map_err(Failure::of("Error making a key"))?;
+    let init = json!({"enabled": true, "secret": secret.text().exposed, "servers": 1, "token_ttl": "1s"});
+    let settings = set_up(&flags.machine, json!({"server": true}), ("init", init), agent).await?;
+    let token_file = data_directory(&settings).join(MANAGEMENT_TOKEN_FILE);
+    print(format!("The cluster is made. Its management token is in {}", token_file.display()))?;
+    let client = manager(&settings, &token_file).map_err(Failure::of("Error creating the join tokens"))?;
+    if let others @ 1.. = flags.servers - 1 {
+        let for_servers = New::create(&client, &[("server", "true"), ("uses", &others.to_string())]).await?;
+        print_block(format!("\n{}", for_servers.instructions()))?;
+    }
+    print_block(format!("\n{}", New::create(&client, &[]).await?.instructions()))
+}
+
+pub(super) async fn join(flags: &ClusterJoinFlags, agent: &dyn Agent) -> Result<(), Failure> {
+    let text = flags.join_token.clone().or_else(|| input::variable("QUORATE_JOIN_TOKEN"));
+    let text = text.ok_or_else(|| Failure::new("Missing -join-token; quorate cluster token create makes one"))?;
+    let token: Invitation = input::trim(&text).parse().map_err(Failure::of("Invalid -join-token"))?;
+    if flags.arguments.is_empty() {
+        return Err(Failure::new("Missing the address of a server"));
+    }
+    let lasting = json!({"server": token.is_for_servers, "retry_join": flags.arguments});
+    let settings = set_up(&flags.machine, lasting, ("join_token", token.text().exposed.into()), agent).await?;
+    print(format!("{} has joined as a {}", settings.node.name, super::role(token.is_for_servers)))
+}
+
+/// Starts the agent with these keys and a secret, and then removes the secret.
+async fn set_up(
+    flags: &MachineFlags,
+    mut lasting: Value,
+    (key, secret): (&str, Value),
+    agent: &dyn Agent,
+) -> Result<Settings, Failure> {
+    let MachineFlags { bind, config_dir, datacenter, node, server_port, unit } = flags;
+    let state = systemctl(&["show", "--property=LoadState,ActiveState"], unit).await.unwrap_or_default();
+    if !state.contains("LoadState=loaded") {
+        let remedy = "install the package, or run quorate agent with -init or -join-token";
+        return Err(Failure::new(format!("There is no systemd unit {unit:?}; {remedy}")));
+    }
+    let file = config_dir.join(FILE);
+    let failed =
+        || Failure::of(if file.exists() { "Error replacing the cluster's file" } else { "Error writing a file" });
+    if read(config_dir).is_ok_and(|settings| has_joined(&settings)) {
+        return Err(Failure::new("This machine belongs to a cluster already; quorate cluster status shows it"));
+    }
+    lasting["bootstrap_expect"] = 0.into();
+    for (key, value) in [("bind_addr", bind), ("datacenter", datacenter), ("node_name", node)] {
+        value.iter().for_each(|value| lasting[key] = value.as_str().into());
+    }
+    server_port.iter().for_each(|port| lasting["ports"] = json!({"server": port}));
+    let mut first = lasting.clone();
+    first[key] = secret;
+    write(&file, &first).map_err(failed())?;
+    let checked = read(config_dir).and_then(|settings| Ok(agent.validate(&settings).map(|_| settings)?));
+    let started = match checked {
+        Ok(settings) => start(unit).await.map(|()| settings),
+        Err(error) => Err(error.to_string()),
+    };
+    match started {
+        Ok(settings) => write(&file, &lasting).map(|()| settings).map_err(failed()),
+        Err(problem) => {
+            std::fs::remove_file(&file).map_err(failed())?;
+            if state.contains("ActiveState=active") {
+                systemctl(&["start", "--no-block"], unit).await.map_err(Failure::new)?;
+            }
+            Err(Failure::new(problem).multiline())
+        }
+    }
+}
+
+fn read(directory: &Path) -> Result<Settings, quorate_config::ConfigError> {
+    let sources = Sources { config_paths: vec![directory.to_owned()], ..Sources::default() };
+    Ok(quorate_config::read_for(Purpose::Validate, sources, &Machine::this())?.settings)
+}
+
+fn data_directory(settings: &Settings) -> PathBuf {
+    if let Mode::Disk(directory) = &settings.mode { directory.clone() } else { PathBuf::new() }
+}
+
+fn has_joined(settings: &Settings) -> bool {
+    let kept = Membership::load(&*quorate_base::Host::real().disk, &introduced::files(&data_directory(settings)));
+    kept.is_ok_and(|kept| kept.is_some_and(|it| it.has_joined() && !it.is_founding()))
+}
+
+/// Writes a file that only root and the group of its directory can read.
+fn write(file: &Path, content: &Value) -> io::Result<()> {
+    const MODE: u32 = 0o640;
+    let fresh = file.with_extension("new");
+    let written = (|| {
+        let mut open = std::fs::File::options().write(true).create(true).truncate(true).mode(MODE).open(&fresh)?;
+        open.set_permissions(std::fs::Permissions::from_mode(MODE))?;
+        fchown(&open, None, Some(std::fs::metadata(file.with_file_name("."))?.gid()))?;
+        writeln!(open, "{content:#}")?;
+        open.sync_all()?;
+        std::fs::rename(&fresh, file)
+    })();
+    written.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", file.display())))
+}
+
+/// Starts the unit, now and at each boot. If that fails, it stays stopped, and the error has the end of its log.
+async fn start(unit: &str) -> Result<(), String> {
+    if systemctl(&["restart"], unit).await.is_ok() {
+        return systemctl(&["enable", "--quiet"], unit).await.map(drop);
+    }
+    let run = systemctl(&["show", "--value", "--property=InvocationID"], unit).await?;
+    systemctl(&["stop"], unit).await?;
+    let of_run = format!("_SYSTEMD_INVOCATION_ID={}", run.trim());
+    let _ = output(Command::new("journalctl").arg("--sync")).await;
+    let log = output(Command::new("journalctl").args(["--quiet", "--output=cat", "--lines=3", &of_run])).await;
+    Err(format!(
+        "The agent did not start. `journalctl -u {unit}` has its log, which ends:\n{}",
+        log.unwrap_or_default().trim_end()
+    ))
+}
+
+/// A client of the new agent, with the management token.
+fn manager(settings: &Settings, token_file: &Path) -> anyhow::Result<Client> {
+    let address = settings.addresses.http.first().ok_or_else(|| anyhow::anyhow!("the agent has no HTTP port"))?;
+    let token = input::trim(&input::read(token_file)?).to_owned();
+    Ok(Client::with_settings(address.to_string().parse()?, ClientSettings { token, ..ClientSettings::default() }))
+}

@@ -1,0 +1,88 @@
+//! Wires up a node of a cluster that is joined with tokens, and hands out the secrets of a new cluster.
+
+use std::path::Path;
+
+use anyhow::Context as _;
+use quorate_base::{Host, text_file};
+use quorate_ca::InitSecret;
+use quorate_cli::MANAGEMENT_TOKEN_FILE;
+use quorate_config::Settings;
+use quorate_config::settings::{Mode, Openness, remembers_members};
+use quorate_node::{Enrolment, Entry, Handle, Init, Joiner, Membership};
+
+use super::data_directory::{gossip_directory, has_log};
+use super::recovery::Recovery;
+use crate::logging::Log;
+
+/// What the node has from its cluster, if that is joined with tokens. Call this after it has enrolled.
+pub(super) fn membership(settings: &Settings) -> Option<Membership> {
+    settings.certificates.joiner().map(Joiner::membership)
+}
+
+/// Refuses a new agent that anybody could join, although nobody has said so.
+pub(super) fn check_openness(settings: &Settings) -> anyhow::Result<()> {
+    let Openness::Unintended(address) = settings.openness else { return Ok(()) };
+    anyhow::bail!(
+        "any machine that reaches {address} could join this agent's cluster, and read and change all its data; \
+         make a secure cluster with `quorate agent -server -init` and join it with -join-token, or set a gossip key \
+         with -encrypt; to run open, add -insecure or set QUORATE_INSECURE=1"
+    )
+}
+
+/// Refuses to take a data directory out of the cluster that it is in.
+pub(super) fn check_data(settings: &Settings) -> anyhow::Result<()> {
+    let (Some(joiner), Mode::Disk(directory)) = (settings.certificates.joiner(), &settings.mode) else { return Ok(()) };
+    let host = Host::real();
+    let files = quorate_config::introduced::files(directory);
+    let kept = Membership::load(&*host.disk, &files).with_context(|| files.0.display().to_string())?;
+    if kept.is_some_and(|kept| kept.has_joined()) || !has_log(&host, directory)? {
+        return Ok(());
+    }
+    let has_others = remembers_members(&*host.disk, &gossip_directory(directory))
+        || Recovery::new(directory).is_ok_and(|recovery| !recovery.plan.dropped.is_empty());
+    let directory = directory.display();
+    match joiner.entry() {
+        Some(Entry::Init(_)) if !has_others => Ok(()),
+        Some(Entry::Init(_)) => {
+            anyhow::bail!("{directory} is of a cluster with other nodes, which -init would shut out")
+        }
+        _ => anyhow::bail!("{directory} has the data of a different cluster; to join this one, move it aside"),
+    }
+}
+
+/// On the first server, makes the cluster. It is then ready for others to join.
+pub(super) async fn found(
+    settings: &Settings,
+    enrolment: &Enrolment,
+    node: &Handle,
+    directory: &Path,
+    log: &Log,
+) -> anyhow::Result<()> {
+    let Some(secret) = enrolment.found(node.identities()).await.map_err(anyhow::Error::msg)? else { return Ok(()) };
+    let file = directory.join(MANAGEMENT_TOKEN_FILE);
+    let text = secret.management_token().exposed + "\n";
+    text_file::replace(&*node.host().disk, directory, MANAGEMENT_TOKEN_FILE, &text)
+        .with_context(|| file.display().to_string())?;
+    // Whoever has chosen the secret knows the tokens, and they should not be in a log then.
+    if let Some(Entry::Init(init @ Init { secret: None, .. })) = enrolment.joiner().and_then(Joiner::entry) {
+        log.print(&instructions(settings, init, &secret, &file));
+    }
+    enrolment.founded().await.map_err(anyhow::Error::msg)
+}
+
+fn instructions(settings: &Settings, init: &Init, secret: &InitSecret, token_file: &Path) -> String {
+    let addresses = &settings.addresses;
+    let place = quorate_cli::Place {
+        members: vec![std::net::SocketAddr::new(addresses.advertise, addresses.gossip.port()).to_string()],
+        server_port: addresses.nodes.port(),
+        datacenter: settings.datacenter.clone(),
+    };
+    let [servers, clients] = [true, false].map(|is_server| place.agent_command(&secret.invitation(is_server)));
+    let lifetime = quorate_base::duration::GoDuration::from_ms(init.token_lifetime.as_millis() as u64);
+    format!(
+        "\n==> The cluster is made. Its management token is in {}. These commands work for {lifetime}.\n\n    \
+         On {} more servers:\n        {servers}\n\n    On all other machines:\n        {clients}\n\n",
+        token_file.display(),
+        init.servers - 1,
+    )
+}

@@ -1,0 +1,95 @@
+//! What format 19 has added: nodes that join with tokens. The values here never change.
+
+use std::time::Duration;
+
+use quorate_state::{
+    BuiltInCa, ClusterKeys, JoinToken, JoinedNode, Operation, Record, Roster, RosterOperation, Rotation,
+};
+use uuid::Uuid;
+
+use crate::{
+    Applicant, Application, Body, CaRequest, CertificateNames, ClusterAccess, ClusterOverview, Founding, Grant,
+    LocalKey, NewJoinToken, Reply,
+};
+
+fn token() -> JoinToken {
+    JoinToken { id: Uuid::from_u128(1), is_for_servers: true, expires_ms: 300, uses_left: Some(2) }
+}
+
+fn node() -> JoinedNode {
+    JoinedNode { id: Uuid::from_u128(2), name: "Node-1".into(), is_server: true, joined_ms: 301 }
+}
+
+fn roster() -> Roster {
+    Roster {
+        tokens: vec![token(), JoinToken { is_for_servers: false, uses_left: None, ..token() }],
+        nodes: [("node-1".to_owned(), node())].into(),
+        revoked: vec![Uuid::from_u128(3)],
+        removals: 5,
+        last_server_removal: 4,
+    }
+}
+
+fn ca(rotation: Rotation) -> BuiltInCa {
+    let keys = ClusterKeys { chain: vec!["chain".into()], gossip: vec!["sesame".into()], rotation, removals: 5 };
+    BuiltInCa { cluster: Some(keys), ..super::added::ca() }
+}
+
+pub(super) fn operations() -> Vec<(&'static str, Operation)> {
+    let change = |operation: RosterOperation| Operation::Roster(operation.into());
+    vec![
+        ("add-join-token", change(RosterOperation::AddToken(token(), 299))),
+        ("remove-join-token", change(RosterOperation::RemoveToken(token().id))),
+        ("join", change(RosterOperation::Join(node(), Some(token().id)))),
+        ("remove-joined", change(RosterOperation::Remove(node().id))),
+        ("announce-keys", Operation::SetCa(ca(Rotation::Announced).into())),
+        ("switch-keys", Operation::SetCa(ca(Rotation::Switched).into())),
+    ]
+}
+
+pub(super) fn records() -> Vec<(&'static str, Record)> {
+    vec![("roster", Record::Roster(roster().into())), ("cluster-keys", Record::Ca(ca(Rotation::Complete).into()))]
+}
+
+pub(crate) fn requests() -> Vec<(String, Body)> {
+    let names = CertificateNames { node: node().name, ..CertificateNames::default() };
+    let applicant = Applicant { names, public_key: b"key"[..].into(), private_key: LocalKey::default() };
+    let application = Application { credential: "sesame".into(), is_server: true, join_token: Some("sesame".into()) };
+    let founding =
+        Founding { ca: ca(Rotation::Complete), node: node(), tokens: vec![token()], management_token: "sesame".into() };
+    let requests = [
+        ("enrol", CaRequest::Enrol(applicant, application)),
+        ("found", CaRequest::Found(founding.into())),
+        ("create-join-token", CaRequest::CreateJoinToken(true, Duration::from_secs(300), Some(2))),
+        ("revoke-join-token", CaRequest::RevokeJoinToken(token().id)),
+        ("remove-node", CaRequest::RemoveNode(node().name)),
+        ("cluster-overview", CaRequest::Overview),
+    ];
+    requests.map(|(name, request)| (name.to_owned(), Body::Ca(request))).into()
+}
+
+pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
+    let members = vec!["10.0.0.1:8301".to_owned()];
+    let access = Some(ClusterAccess {
+        revision: 2,
+        chain: vec!["chain".into()],
+        gossip_keys: vec!["sesame".into()],
+        ca_key: Some("sesame".into()),
+        servers: vec!["10.0.0.1:8300".into()],
+        members: members.clone(),
+    });
+    let roots = super::added::ca().roots;
+    let grant = Grant { certificate: "leaf".into(), roots, configuration: None, token: Some("sesame".into()), access };
+    let new = NewJoinToken { token: token(), text: "sesame".into(), members, server_port: 8300 };
+    let overview = ClusterOverview { roster: roster().into(), rotation: Rotation::Switched, behind: vec![node().name] };
+    vec![
+        ("cluster-grant", Reply::Grant(grant.into())),
+        ("join-token", Reply::JoinToken(new.into())),
+        ("cluster", Reply::Cluster(overview.into())),
+    ]
+}
+
+#[test]
+fn no_message_about_joining_prints_a_secret() {
+    assert!(!format!("{:?}", (operations(), records(), requests(), replies())).contains("sesame"));
+}

@@ -1,0 +1,167 @@
+"""A cluster that is joined with tokens, from its first day through renewals, rotations and replacements."""
+
+import contextlib
+import json
+import subprocess
+import threading
+import time
+
+from lib.checks import same
+from nodes import ENVIRONMENT, Node, World, alive, invited, until, until_whole
+from server import QUORATE_BIN
+
+LIFETIME_SECONDS = 10
+QUICK = f'-hcl=certificate_ttl = "{LIFETIME_SECONDS}s" autopilot {{ server_stabilization_time = "1s" }}'
+
+
+@contextlib.contextmanager
+def application(node: Node, token: str):
+    """Holds a lock and writes. It must notice nothing."""
+    session = json.loads(node.request("PUT", "/v1/session/create", {"TTL": "10s"}, token=token)[1])["ID"]
+    same(node.request("PUT", f"/v1/kv/service/web/leader?acquire={session}", b"", token=token), (200, b"true"))
+    answers, stop = [], threading.Event()
+
+    def write() -> None:
+        while not stop.wait(0.1):
+            try:
+                answers.append(node.request("PUT", "/v1/kv/web/count", str(len(answers)).encode(), token=token))
+                answers.append((node.request("PUT", f"/v1/session/renew/{session}", token=token)[0], b"true"))
+            except OSError as error:
+                answers.append((0, error))
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        writer.join()
+    same(set(answers), {(200, b"true")})
+    same(node.get("/v1/kv/service/web/leader")[0].get("Session"), session)
+
+
+def until_expired(stopped_at: float) -> None:
+    until("the certificates have expired", lambda: time.monotonic() > stopped_at + LIFETIME_SECONDS + 1)
+
+
+def followers(servers: list[Node]) -> list[Node]:
+    leader = json.loads(servers[0].request("GET", "/v1/status/leader")[1])
+    return [server for server in servers if not leader.startswith(f"{server.address}:")]
+
+
+def a_cluster_outlives_its_servers_certificates_and_keys(world: World) -> None:
+    first, for_servers, for_clients = world.init("s1", QUICK)
+    servers = [first, *(world.add(name, *for_servers, QUICK).up() for name in ["s2", "s3"])]
+    app, laptop = clients = [world.add(name, *for_clients).up() for name in ["app", "laptop"]]
+    until_whole(servers, clients)
+    token = first.quorate("cluster", "app-token", "web")
+    app.quorate("services", "register", "-name=web", "-port=80", token=token)
+    until("all answer DNS", lambda: all(node.dig("web.service.consul") == [app.address] for node in servers + clients))
+    same(app.request("PUT", "/v1/kv/other/key", b"", token=token)[0], 403)
+    same(app.request("PUT", "/v1/agent/service/register", {"Name": "db"}, token=token)[0], 403)
+    same(laptop.kept()["ca_key"], None)
+
+    with application(app, token):
+        laptop.stop()
+        stopped_at, before = time.monotonic(), {node: node.certificate() for node in [*servers, app]}
+        until("all have renewed", lambda: all(node.certificate() != old for node, old in before.items()))
+
+        old = followers(servers)[-1]
+        old.kill()
+        servers.remove(old)
+        servers[0].quorate("cluster", "remove", old.name)
+        servers.append(world.add("s4", *invited(servers[0], "-server"), QUICK).up())
+        until_whole(servers, [app])
+
+        keys = app.kept()
+        servers[0].quorate("cluster", "rotate")
+        until("the last step has arrived", lambda: all(len(node.kept()["roots"]) == 1 for node in [*servers, app]))
+        for node in [*servers, app]:
+            assert not {*node.kept()["roots"], *node.kept()["gossip_keys"]} & {*keys["roots"], *keys["gossip_keys"]}
+
+        # It has missed two rotations, and needs no token.
+        until_expired(stopped_at)
+        laptop.set_arguments([])
+        laptop.up()
+        until_whole(servers, clients)
+        same(laptop.dig("web.service.consul"), [app.address])
+
+    for node in servers + clients:
+        node.kill()
+    until_expired(time.monotonic())
+    for node in clients + servers:
+        node.up()
+    until_whole(servers, clients)
+    until("clients write again", lambda: app.request("PUT", "/v1/kv/web/back", b"", token=token)[0] == 200)
+
+    # The server that was removed has the first CA's key, which is worth nothing now.
+    old.up()
+    until("it has been refused", lambda: "renewing this agent's certificate failed" in old.printed().rsplit("Starting", 1)[1])
+    same(alive(servers[0]), sorted(node.name for node in servers + clients))
+
+
+def a_removed_node_is_out_at_once(world: World) -> None:
+    server, _, for_clients = world.init("r1")
+    client = world.add("r2", *for_clients).up()
+    until_whole([server], [client])
+    until("it has synced", lambda: server.get("/v1/catalog/node/r2"))
+    kept = client.kept()
+    same(server.request("DELETE", "/v1/operator/cluster/node/r2")[0], 200)
+    same(server.request("GET", "/v1/acl/token/self", token=kept["token"])[0], 403)
+    until("its connections end", lambda: client.request("PUT", "/v1/kv/a", b"")[0] == 500)
+    until("the key is replaced", lambda: not set(server.kept()["gossip_keys"]) & set(kept["gossip_keys"]))
+    until("it leaves the catalog", lambda: [node["Node"] for node in server.get("/v1/catalog/nodes")] == ["r1"])
+    same(client.kept()["gossip_keys"], kept["gossip_keys"])
+
+    client.kill()
+    client.wipe()
+    client.up()
+    until_whole([server], [client])
+
+
+def machines_start_unattended_in_any_order(world: World) -> None:
+    printed = subprocess.run([QUORATE_BIN, "cluster", "secrets"], env=ENVIRONMENT, capture_output=True, text=True).stdout
+    secrets = dict(line.split("=") for line in printed.splitlines() if not line.startswith("#"))
+    world.token = secrets["CONSUL_HTTP_TOKEN"]
+    servers, client = [world.add(f"u{number}") for number in [1, 2, 3]], world.add("u4")
+    peers = [f"-retry-join={server.address}" for server in servers]
+    client.set_arguments(peers)
+    client.environment["QUORATE_JOIN_TOKEN"] = secrets["QUORATE_JOIN_TOKEN"]
+    for server in servers:
+        server.set_arguments(["-server", *peers, '-hcl=init { node = "u1" } autopilot { server_stabilization_time = "1s" }'])
+        server.environment["QUORATE_INIT_SECRET"] = secrets["QUORATE_INIT_SECRET"]
+    for node in [client, *reversed(servers)]:
+        node.start()
+    until_whole(servers, [client])
+    client.quorate("kv", "put", "kept", "yes")
+    assert not any(secret in node.printed() for secret in secrets.values() for node in world.nodes)
+
+    # The first server must not make a second cluster when it has lost its disk.
+    first = servers[0]
+    first.kill()
+    first.wipe()
+    assert "the join token is used up" in first.refusal()
+    until("there is a new leader", lambda: client.request("PUT", "/v1/kv/a", b"")[0] == 200)
+    first.environment["QUORATE_JOIN_TOKEN"] = client.quorate("cluster", "token", "create", "-server", "-quiet")
+    first.up()
+    until_whole(servers, [client])
+    same(first.quorate("kv", "get", "kept"), "yes")
+
+
+def a_lone_server_becomes_the_first_with_its_data(world: World) -> None:
+    server = world.add("l1", "-server", "-bootstrap-expect=1").up()
+    server.quorate("kv", "put", "kept", "yes")
+    server.stop()
+    server.set_arguments(["-server", "-bootstrap-expect=1", "-init"])
+    world.token = (server.up().data / "management-token").read_text().strip()
+    client = world.add("l2", *invited(server)).up()
+    same(client.quorate("kv", "get", "kept"), "yes")
+    same(client.request("GET", "/v1/kv/kept", token="")[0], 403)
+
+
+STORIES = [
+    a_cluster_outlives_its_servers_certificates_and_keys,
+    a_removed_node_is_out_at_once,
+    machines_start_unattended_in_any_order,
+    a_lone_server_becomes_the_first_with_its_data,
+]
