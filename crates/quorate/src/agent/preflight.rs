@@ -27,7 +27,10 @@ pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<Vec<String>
     }
     // The machine that validates the files may not be the one that has the data directory.
     let open = joining::check_openness(settings).or_else(|problem| match purpose {
-        Purpose::Validate => Ok(review.warnings.push(format!("a new agent would not start: {problem}"))),
+        Purpose::Validate => {
+            review.warnings.push(format!("a new agent would not start: {problem}"));
+            Ok(())
+        }
         _ => Err(problem),
     });
     let checked = [

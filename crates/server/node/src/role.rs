@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use quorate_protocol::{Consistency, Freshness, ProposeError, ReadError};
-use quorate_state::{Author, Operation};
+use quorate_state::Operation;
 
 use crate::client::Client;
 use crate::routing::{LeaderWait, Router};
-use crate::server::{Committed, Leading, Server};
+use crate::server::{Authorised, Committed, Leading, Server};
 
 /// See the module's description.
 #[derive(Clone)]
@@ -69,13 +69,13 @@ impl Role {
     /// See [`Server::commit_by`].
     pub(crate) async fn commit(
         &self,
-        author: Author,
+        by: &Authorised,
         operation: &Operation,
         term: Option<u64>,
         wait: LeaderWait,
     ) -> Result<Committed, ProposeError> {
         match self {
-            Self::Server(server) => server.commit_by(author, operation, term, wait).await,
+            Self::Server(server) => server.commit_by(by, operation, term, wait).await,
             Self::Client(client) => Err(client.not_leader(wait).await),
         }
     }

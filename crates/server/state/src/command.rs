@@ -25,12 +25,14 @@ pub struct Command {
     /// How far the leader's wall clock was ahead of `now_ms`, which never follows a step. The history shows the wall
     /// clock. Exists since format 16.
     pub wall_offset_ms: i64,
+    /// It is refused unless these hold. Exists since format 19.
+    pub premises: Vec<crate::Premise>,
 }
 
 impl Command {
     /// A command without an author, from a leader whose clocks agree.
     pub fn new(now_ms: u64, operation: Operation) -> Self {
-        Self { now_ms, operation, author: Author::Unknown, wall_offset_ms: 0 }
+        Self { now_ms, operation, author: Author::Unknown, wall_offset_ms: 0, premises: Vec::new() }
     }
 }
 

@@ -97,6 +97,9 @@ pub const FORMAT_NEWEST: Format = 19;
 /// The first format in which nodes join with tokens.
 pub const FORMAT_OF_JOINING: Format = 19;
 
+/// The first format whose commands have [premises](crate::Premise).
+pub const FORMAT_OF_PREMISES: Format = 19;
+
 /// The first format in which changes are recorded.
 pub const FORMAT_OF_HISTORY: Format = 16;
 

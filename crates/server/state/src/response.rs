@@ -65,6 +65,9 @@ pub enum Refusal {
     /// The data is at Consul's servers, or on its way there.
     #[error("these servers take no writes in this phase of the migration")]
     Fenced,
+    /// A [premise](crate::Premise) no longer holds.
+    #[error("other writes kept changing what this one replaces; nothing was written, so try again")]
+    Outdated,
     /// Any other reason, worded as clients expect.
     #[error("{0}")]
     Invalid(String),

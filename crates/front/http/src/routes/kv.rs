@@ -120,7 +120,7 @@ pub(super) async fn apply(call: &Call, operation: KeyOperation) -> Result<bool, 
 /// Consul's text, without its `raft apply failed: ` where clients look at how the rest begins.
 fn refuse(refusal: &Refusal) -> Refused {
     Refused::internal(match refusal {
-        Refusal::NotPrimary | Refusal::Fenced | Refusal::InvalidSession(_) => refusal.to_string(),
+        Refusal::NotPrimary | Refusal::Fenced | Refusal::Outdated | Refusal::InvalidSession(_) => refusal.to_string(),
         Refusal::Invalid(reason) => format!("raft apply failed: {reason}"),
     })
 }

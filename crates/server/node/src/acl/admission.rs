@@ -93,7 +93,7 @@ impl Acl {
         let mut state = State::clone(&self.store.published());
         if !is_void(operation, &state) {
             // The state has changed since the operation was admitted, and now it may need a permission.
-            return Needs { permissions, state: &state }.operation(operation).map(|()| None);
+            return Needs::new(permissions, &state).operation(operation).map(|()| None);
         }
         let command = Command::new(0, operation.clone());
         Ok(Some(state.apply(state.index() + 1, command, &mut Changes::default())))

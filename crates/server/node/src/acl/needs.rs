@@ -14,11 +14,12 @@ use quorate_protocol::{
 };
 use quorate_state::{
     ANONYMOUS_TOKEN, CatalogVerb, Check, Deregistration, Feed, Key, KeyOperation, KeyVerb, MESH_GATEWAY, Node,
-    Operation, PreparedQuery, Registration, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
+    Operation, PreparedQuery, Registration, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation, Witness,
 };
 use uuid::Uuid;
 
 use super::Acl;
+use crate::server::Authorised;
 
 type Decision = Result<(), Refusal>;
 
@@ -26,7 +27,7 @@ impl Acl {
     /// Whether permissions cover what a request needs.
     pub(super) fn check(&self, permissions: &Permissions, need: Need<'_>) -> Decision {
         let state = self.store.published();
-        let needs = Needs { permissions, state: &state };
+        let needs = Needs::new(permissions, &state);
         let operator = || permissions.require(Resource::Operator, Write, "");
         match need {
             Need::Nothing | Need::CheckedLater => Ok(()),
@@ -131,15 +132,38 @@ impl Acl {
         if self.lacks_intentions() { Err(Refusal::Other(REASON.to_owned())) } else { Ok(()) }
     }
 
-    /// The errors of those steps of a transaction that the caller may not take.
-    pub(crate) fn denied_steps(&self, permissions: &Permissions, steps: &[TxnOperation]) -> Vec<TxnError> {
-        if permissions.is_unlimited() {
-            return Vec::new();
+    /// Checks a write on the current state. Its request was admitted, but perhaps on an earlier one.
+    pub(crate) fn authorise(&self, permissions: &Permissions, operation: &Operation) -> Result<Authorised, Refusal> {
+        let replaces = matches!(
+            operation,
+            Operation::Register(_)
+                | Operation::Deregister(_)
+                | Operation::SessionCreate(_)
+                | Operation::QueryUpdate(_)
+                | Operation::QueryDelete(_)
+        );
+        if !replaces || permissions.is_unlimited() {
+            return Ok(permissions.author().into());
         }
         let state = self.store.published();
-        let check = Needs { permissions, state: &state };
-        let denied = |(operation, step)| Some(TxnError { operation, reason: check.step(step).err()?.to_string() });
-        steps.iter().enumerate().filter_map(denied).collect()
+        let needs = Needs::new(permissions, &state);
+        needs.operation(operation).map(|()| needs.authorised())
+    }
+
+    /// Checks a transaction on the current state. The errors are those of the steps that the caller may not take.
+    pub(crate) fn authorise_steps(
+        &self,
+        permissions: &Permissions,
+        steps: &[TxnOperation],
+    ) -> Result<Authorised, Vec<TxnError>> {
+        if permissions.is_unlimited() {
+            return Ok(permissions.author().into());
+        }
+        let state = self.store.published();
+        let needs = Needs::new(permissions, &state);
+        let denied = |(operation, step)| Some(TxnError { operation, reason: needs.step(step).err()?.to_string() });
+        let denied = Vec::from_iter(steps.iter().enumerate().filter_map(denied));
+        if denied.is_empty() { Ok(needs.authorised()) } else { Err(denied) }
     }
 }
 
@@ -160,7 +184,7 @@ pub(super) fn is_void(operation: &Operation, state: &State) -> bool {
             };
             registration.service.is_none()
                 && registration.checks.iter().all(is_refused)
-                && keeps_node(registration, state)
+                && keeps_node(registration, &Witness::of(state))
         }
         Operation::UpdateCoordinates(updates) => updates.is_empty(),
         Operation::Key(_)
@@ -186,8 +210,11 @@ pub(super) fn is_void(operation: &Operation, state: &State) -> bool {
 }
 
 /// Whether a registration's node exists, and stays as it is.
-fn keeps_node(Registration { node, skip_node_update, .. }: &Registration, state: &State) -> bool {
-    state.node(&node.name).is_some_and(|old| *skip_node_update || **old == Node { stamp: old.stamp, ..node.clone() })
+fn keeps_node(Registration { node, skip_node_update, .. }: &Registration, state: &Witness<'_>) -> bool {
+    match skip_node_update {
+        true => state.node_name(&node.name).is_some(),
+        false => state.node(&node.name).is_some_and(|old| **old == Node { stamp: old.stamp, ..node.clone() }),
+    }
 }
 
 /// Whether a step of a transaction can change anything.
@@ -222,11 +249,19 @@ fn reads_all_config(permissions: &Permissions) -> Decision {
 
 /// Decides about writes, whose needs may depend on what they replace.
 pub(super) struct Needs<'a> {
-    pub(super) permissions: &'a Permissions,
-    pub(super) state: &'a State,
+    permissions: &'a Permissions,
+    state: Witness<'a>,
 }
 
-impl Needs<'_> {
+impl<'a> Needs<'a> {
+    pub(super) fn new(permissions: &'a Permissions, state: &'a State) -> Self {
+        Self { permissions, state: Witness::of(state) }
+    }
+
+    fn authorised(self) -> Authorised {
+        Authorised { author: self.permissions.author(), premises: self.state.into_premises() }
+    }
+
     pub(super) fn operation(&self, operation: &Operation) -> Decision {
         match operation {
             Operation::Key(operation) => self.key(operation),
@@ -306,8 +341,8 @@ impl Needs<'_> {
     }
 
     /// The catalog ignores case and rules don't, so a different spelling must not get around a rule.
-    fn stored_name<'a>(&'a self, node: &'a str) -> &'a str {
-        self.state.node(node).map_or(node, |node| &node.name)
+    fn stored_name<'b>(&'b self, node: &'b str) -> &'b str {
+        self.state.node_name(node).unwrap_or(node)
     }
 
     fn node(&self, name: &str) -> Decision {
@@ -318,7 +353,7 @@ impl Needs<'_> {
     /// Writing a node removes any other that has its id.
     fn node_with_id(&self, node: &Node) -> Decision {
         self.node(&node.name)?;
-        self.state.node_by_id(&node.id).map_or(Ok(()), |renamed| self.node(&renamed.name))
+        self.state.node_with_id(&node.id).map_or(Ok(()), |renamed| self.node(renamed))
     }
 
     fn service(&self, node: &str, service: &Service) -> Decision {
@@ -362,7 +397,7 @@ impl Needs<'_> {
         if let Some(service) = service.as_ref().filter(|service| service.name != SERVER_SERVICE) {
             self.permissions.require(Resource::Service, Write, &service.name)?;
         }
-        if !keeps_node(registration, self.state) {
+        if !keeps_node(registration, &self.state) {
             self.node_with_id(node)?;
         }
         service.iter().try_for_each(|service| self.service(&node.name, service))?;

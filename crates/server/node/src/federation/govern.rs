@@ -104,8 +104,9 @@ impl Datacenters {
 
     /// Returns false if a different change came first.
     async fn commit(&self, federation: Federation, wait: LeaderWait) -> Result<bool, Refusal> {
-        match accepted(self.role.commit(quorate_state::Author::Cluster, &self.adoption(federation), None, wait).await?)?
-        {
+        match accepted(
+            self.role.commit(&quorate_state::Author::Cluster.into(), &self.adoption(federation), None, wait).await?,
+        )? {
             Response::Flag(is_adopted) => Ok(is_adopted),
             other => Err(unexpected(&other)),
         }

@@ -4,7 +4,8 @@ use quorate_consensus::{Command as Proposal, Role};
 use quorate_protocol::codec::NeedsNewerFormat;
 use quorate_protocol::{ProposeError, ReadError, Refusal, codec};
 use quorate_state::{
-    Author, Command, FORMAT_FIRST, FORMAT_OF_HISTORY, Operation, Record, Refusal as StateRefusal, Response, RestoreStep,
+    Author, Command, FORMAT_FIRST, FORMAT_OF_HISTORY, FORMAT_OF_PREMISES, Operation, Premise, Record,
+    Refusal as StateRefusal, Response, RestoreStep,
 };
 use tokio::time::Instant;
 
@@ -24,6 +25,19 @@ pub(crate) type Committed = Result<Response, Refusal>;
 /// Like [`Committed`], but the format that is needed may still be activated.
 type Attempt = Result<Response, NeedsNewerFormat>;
 
+/// Who has asked for a write, and what its permissions were checked on.
+pub(crate) struct Authorised {
+    pub(crate) author: Author,
+    pub(crate) premises: Vec<Premise>,
+}
+
+impl From<Author> for Authorised {
+    /// For a write whose permissions depend on no entry.
+    fn from(author: Author) -> Self {
+        Self { author, premises: Vec::new() }
+    }
+}
+
 /// A server that has just confirmed that it leads.
 #[derive(Clone, Copy)]
 pub(crate) struct Leading<'a> {
@@ -40,7 +54,7 @@ impl Leading<'_> {
 
     /// Commits an operation. Fails if the state refuses it, or if leadership has passed to a different server by now.
     pub(crate) async fn commit(self, operation: &Operation) -> Result<Response, Refusal> {
-        accepted(self.server.commit_by(self.author, operation, None, self.wait).await?)
+        accepted(self.server.commit_by(&self.author.into(), operation, None, self.wait).await?)
     }
 }
 
@@ -63,7 +77,7 @@ impl Server {
         term: Option<u64>,
         wait: LeaderWait,
     ) -> Result<Committed, ProposeError> {
-        self.commit_by(Author::Cluster, operation, term, wait).await
+        self.commit_by(&Author::Cluster.into(), operation, term, wait).await
     }
 
     /// Commits and applies an operation, and returns the state's response. If there is no leader, waits a little for
@@ -71,7 +85,7 @@ impl Server {
     /// which names a `term`.
     pub(crate) async fn commit_by(
         &self,
-        author: Author,
+        by: &Authorised,
         operation: &Operation,
         term: Option<u64>,
         wait: LeaderWait,
@@ -89,9 +103,9 @@ impl Server {
         }
         let fitted = self.without_unusable_settings(operation);
         let operation = fitted.as_deref().unwrap_or(operation);
-        match self.commit_in_active_format(author, operation, term, wait).await? {
+        match self.commit_in_active_format(by, operation, term, wait).await? {
             Err(lack) if lack.needed > automatic_max && term.is_none() && !has_history_settings(operation) => {
-                Box::pin(self.finalize_and_commit(author, operation, lack, wait)).await
+                Box::pin(self.finalize_and_commit(by, operation, lack, wait)).await
             }
             committed => Ok(committed.map_err(Refusal::from)),
         }
@@ -110,13 +124,13 @@ impl Server {
 
     async fn finalize_and_commit(
         &self,
-        author: Author,
+        by: &Authorised,
         operation: &Operation,
         lack: NeedsNewerFormat,
         wait: LeaderWait,
     ) -> Result<Committed, ProposeError> {
         match self.finalize(lack.needed, "a write needs it", wait).await {
-            Ok(()) => Ok(self.commit_in_active_format(author, operation, None, wait).await?.map_err(Refusal::from)),
+            Ok(()) => Ok(self.commit_in_active_format(by, operation, None, wait).await?.map_err(Refusal::from)),
             Err(NotActivated::NotCommitted(error)) => Err(error),
             Err(error) => Ok(Err(Refusal::NeedsNewerFormat(format!("{lack}: {error}")))),
         }
@@ -125,7 +139,7 @@ impl Server {
     /// Like [`commit_by`](Self::commit_by), but without finalizing anything.
     pub(super) async fn commit_in_active_format(
         &self,
-        author: Author,
+        by: &Authorised,
         operation: &Operation,
         term: Option<u64>,
         wait: LeaderWait,
@@ -136,7 +150,7 @@ impl Server {
         let deadline = self.router.deadline(started, wait);
         let response = loop {
             // Each attempt gets a new timestamp, or the waiting time would shorten the deadlines that the command sets.
-            match self.propose_once(author, operation, term).await {
+            match self.propose_once(by, operation, term).await {
                 Err(ProposeError::NotLeader { leader: None }) if Instant::now() < deadline => {
                     next_try(deadline).await;
                 }
@@ -149,7 +163,7 @@ impl Server {
 
     async fn propose_once(
         &self,
-        author: Author,
+        by: &Authorised,
         operation: &Operation,
         term: Option<u64>,
     ) -> Result<Attempt, ProposeError> {
@@ -162,8 +176,11 @@ impl Server {
         let mut command = Command::new(now_ms, operation.clone());
         // An older format has no place for these, and all servers must apply the same command.
         if codec::format_of(operation, format) >= FORMAT_OF_HISTORY {
-            command.author = author;
+            command.author = by.author;
             command.wall_offset_ms = self.local.host.wall.now_ms().wrapping_sub(now_ms).cast_signed();
+        }
+        if format >= FORMAT_OF_PREMISES {
+            command.premises.clone_from(&by.premises);
         }
         let bytes = match codec::encode_command(&command, format) {
             Ok(bytes) => bytes,

@@ -53,7 +53,10 @@ impl Server {
         if memberships.iter().flat_map(|now| now.members.keys()).any(|id| !asked.members.contains_key(id)) {
             return Err(NotActivated::Joined);
         }
-        match self.commit_in_active_format(Author::Cluster, &Operation::ActivateFormat(format), term, wait).await? {
+        match self
+            .commit_in_active_format(&Author::Cluster.into(), &Operation::ActivateFormat(format), term, wait)
+            .await?
+        {
             Ok(Response::Refused(refusal)) => Err(NotActivated::Refused(refusal)),
             Err(unknown) => Err(NotActivated::Refused(Refusal::Invalid(unknown.to_string()))),
             Ok(_) => Ok(format),

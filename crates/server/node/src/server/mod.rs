@@ -41,7 +41,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 pub(crate) use self::application::Replicated;
-pub(crate) use self::commit::{Committed, Leading, accepted, refused};
+pub(crate) use self::commit::{Authorised, Committed, Leading, accepted, refused};
 pub(crate) use self::consistency::freshness_within;
 pub(crate) use self::formats::NotActivated;
 use self::gate::Gate;

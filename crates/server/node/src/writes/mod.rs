@@ -3,6 +3,8 @@
 //! **Invariants**
 //! - No node proposes a part of a catalog entry that Consul or its client couldn't decode. `quorate_mesh::parts` reads
 //!   each, whichever way it comes in.
+//! - A write takes effect only on a state on which its caller may make it. If the entries that its permissions were checked
+//!   on have changed meanwhile, they are checked again.
 //! - The state never reads a config entry. The leader validates it, and commits on the condition that no entry has
 //!   changed since.
 
@@ -13,14 +15,17 @@ use std::sync::Arc;
 use quorate_protocol::{
     Consistency, Denial, DryRun, Permissions, Proposal, Refusal, Txn, TxnAnswer, unexpected, validate,
 };
-use quorate_state::{Operation, Response, Session, SessionId};
+use quorate_state::{Operation, Refusal as StateRefusal, Response, Session, SessionId};
 
 use crate::acl::Acl;
 use crate::local::workers::Workers;
 use crate::role::Role;
 use crate::routing::LeaderWait;
-use crate::server::{accepted, refused};
+use crate::server::refused;
 use crate::store::Store;
+
+/// How often a write is authorised again, because other writes have changed what it replaces.
+const RETRIES_MAX: usize = 16;
 
 /// Carries out writes that were admitted. Unless this node leads, they are refused, and the error names the node to
 /// ask.
@@ -39,13 +44,17 @@ impl Writes {
         wait: LeaderWait,
     ) -> Result<Response, Refusal> {
         validate::operation(&proposal.operation).map_err(Refusal::Other)?;
-        match self.acl.without_effect(permissions, &proposal.operation, wait).await? {
-            Some(response) => Ok(response),
-            None => Ok(self
-                .role
-                .commit(permissions.author(), &proposal.operation, proposal.term, wait)
-                .await?
-                .unwrap_or_else(refused)),
+        let Proposal { operation, term, .. } = proposal;
+        let mut retries = 0..RETRIES_MAX;
+        loop {
+            if let Some(response) = self.acl.without_effect(permissions, operation, wait).await? {
+                return Ok(response);
+            }
+            let authorised = self.acl.authorise(permissions, operation)?;
+            match self.role.commit(&authorised, operation, *term, wait).await?.unwrap_or_else(refused) {
+                Response::Refused(StateRefusal::Outdated) if retries.next().is_some() => {}
+                response => return Ok(response),
+            }
         }
     }
 
@@ -62,7 +71,8 @@ impl Writes {
         txn: &Txn,
         wait: LeaderWait,
     ) -> Result<DryRun, Refusal> {
-        if let Some(denied) = self.acl.denied_steps(permissions, &txn.operations).into_iter().next() {
+        if let Some(denied) = self.acl.authorise_steps(permissions, &txn.operations).err().into_iter().flatten().next()
+        {
             return Err(Refusal::Denied(Denial::Other(denied.reason)));
         }
         txn.operations.iter().try_for_each(validate::step).map_err(Refusal::Other)?;
@@ -81,10 +91,14 @@ impl Writes {
         txn: &Txn,
         wait: LeaderWait,
     ) -> Result<TxnAnswer, Refusal> {
-        let denied = self.acl.denied_steps(permissions, &txn.operations);
-        if !denied.is_empty() {
-            return Ok(txn.denied(denied, &self.store.published()));
-        }
+        let authorise = || {
+            let authorised = self.acl.authorise_steps(permissions, &txn.operations);
+            authorised.map_err(|denied| txn.denied(denied, &self.store.published()))
+        };
+        let mut authorised = match authorise() {
+            Ok(authorised) => authorised,
+            Err(denied) => return Ok(denied),
+        };
         txn.operations.iter().try_for_each(validate::step).map_err(Refusal::Other)?;
         if !txn.writes {
             let freshness = self.role.ready(txn.consistency, wait).await?;
@@ -105,11 +119,18 @@ impl Writes {
                 return Ok(TxnAnswer::new(Err(errors), None));
             }
         }
-        match accepted(
-            self.role.commit(permissions.author(), &Operation::Txn(txn.operations.clone()), None, wait).await?,
-        )? {
-            Response::Txn(outcome) => Ok(TxnAnswer::new(outcome, None)),
-            other => Err(unexpected(&other)),
+        let operation = Operation::Txn(txn.operations.clone());
+        let mut retries = 0..RETRIES_MAX;
+        loop {
+            match self.role.commit(&authorised, &operation, None, wait).await?? {
+                Response::Txn(outcome) => return Ok(TxnAnswer::new(outcome, None)),
+                Response::Refused(StateRefusal::Outdated) if retries.next().is_some() => match authorise() {
+                    Ok(again) => authorised = again,
+                    Err(denied) => return Ok(denied),
+                },
+                Response::Refused(refusal) => return Err(refusal.into()),
+                other => return Err(unexpected(&other)),
+            }
         }
     }
 }

@@ -610,3 +610,33 @@ async fn the_read_only_policy_appears_when_the_last_server_is_upgraded() {
     let refusal = serve(&world, 1, &management(), delete).await.unwrap_err().to_string();
     assert!(refusal.contains("not permitted on the builtin builtin/global-read-only policy"), "{refusal}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_write_does_not_replace_what_was_written_after_its_permissions_were_checked() {
+    let world = closed(DownPolicy::ExtendCache).await;
+    let web = Holder::new(&world, r#"service "web" { policy = "write" }"#).await;
+    let leader = world.leader();
+    let node = Node { name: "n".into(), address: "10.0.0.9".into(), ..Node::default() };
+    let service =
+        |id: &str, name: &str| Service { node: "n".into(), id: id.into(), name: name.into(), ..Service::default() };
+    let register = |service| {
+        let registration =
+            Registration { node: node.clone(), service, skip_node_update: true, ..Registration::default() };
+        calls::commit(Operation::Register(registration.into()))
+    };
+    let commit = async |service, caller: &Caller| world.node(leader).call(register(service).by(caller.clone())).await;
+    let manager = management();
+    commit(None, &manager).await.unwrap();
+
+    let (first, second) = tokio::join!(biased; commit(Some(service("a", "db")), &manager), commit(Some(service("a", "web")), &web.caller));
+    assert!(first.is_ok() && matches!(second, Err(Refusal::Denied(_))), "{first:?} {second:?}");
+
+    let mut txn = Txn { writes: true, ..Txn::default() };
+    txn.push(Ok(TxnOperation::Service(quorate_state::CatalogVerb::Set, service("b", "web").into())));
+    let (first, second) = tokio::join!(biased; commit(Some(service("b", "db")), &manager), serve(&world, leader, &web.caller, Body::Txn(txn)));
+    assert!(first.is_ok() && format!("{second:?}").contains("Permission denied"), "{first:?} {second:?}");
+
+    // Both may do that.
+    let own = || commit(Some(service("c", "web")), &web.caller);
+    assert!(matches!(tokio::join!(own(), own()), (Ok(Response::Done), Ok(Response::Done))));
+}

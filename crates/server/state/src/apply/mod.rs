@@ -54,7 +54,10 @@ impl State {
         let mut effects = Effects::new(index);
         effects.author = command.author;
         effects.wall_ms = command.now_ms.saturating_add_signed(command.wall_offset_ms);
-        let response = self.carry_out(command.operation, &mut effects);
+        let response = match command.premises.iter().all(|premise| premise.holds_in(self)) {
+            true => self.carry_out(command.operation, &mut effects),
+            false => Response::Refused(Refusal::Outdated),
+        };
         self.settle(effects, changes);
         response
     }

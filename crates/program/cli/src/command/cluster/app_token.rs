@@ -34,7 +34,8 @@ pub(super) async fn create(flags: BareFlags) -> Result<(), Failure> {
     if known.iter().any(|known| known.name == policy) {
         note(format_args!("Using the policy {policy} as it is"));
     } else {
-        let body = json!({"Name": policy, "Description": format!("The keys and locks of {name}"), "Rules": rules(&name)});
+        let body =
+            json!({"Name": policy, "Description": format!("The keys and locks of {name}"), "Rules": rules(&name)});
         put(&client, "/v1/acl/policy", &[], body.to_string().into(), FAILED).await?;
     }
     let body = json!({

@@ -82,7 +82,7 @@ async fn set_up(
     let mut first = lasting.clone();
     first[key] = secret;
     write(&file, &first).map_err(failed())?;
-    let checked = read(config_dir).and_then(|settings| Ok(agent.validate(&settings).map(|_| settings)?));
+    let checked = read(config_dir).and_then(|settings| agent.validate(&settings).map(|_| settings));
     let started = match checked {
         Ok(settings) => start(unit).await.map(|()| settings),
         Err(error) => Err(error.to_string()),

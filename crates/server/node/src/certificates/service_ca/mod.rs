@@ -208,7 +208,7 @@ impl ServiceIssuer {
         let new_signer = signer(&new).filter(|_| signer(&new) != signer(old));
         match accepted(
             self.role
-                .commit(quorate_state::Author::Cluster, &Operation::SetServiceCa(Box::new(new)), term, wait)
+                .commit(&quorate_state::Author::Cluster.into(), &Operation::SetServiceCa(Box::new(new)), term, wait)
                 .await?,
         )? {
             Response::Flag(true) => {}

@@ -93,3 +93,23 @@ pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
 fn no_message_about_joining_prints_a_secret() {
     assert!(!format!("{:?}", (operations(), records(), requests(), replies())).contains("sesame"));
 }
+
+#[test]
+fn the_layout_of_premises_never_changes() {
+    use quorate_state::Subject::*;
+    let text = || "a".to_owned();
+    let subjects = [
+        NodeName(text()),
+        NodeIndex(text()),
+        NodeWithId(text()),
+        ServiceName(text(), text()),
+        CheckOwner(text(), text()),
+        QueryName(Uuid::nil()),
+    ];
+    let premises = subjects.map(|subject| quorate_state::Premise { subject, value: None }).into();
+    let command = quorate_state::Command { premises, ..quorate_state::Command::new(1, Operation::AdvanceIndex) };
+    let bytes = super::encode_command(&command, 19).unwrap();
+    assert_eq!(super::decode_command(&bytes), Ok(command));
+    let expected = format!("06010161000201610003016100040161016100050161016100{}00", format_args!("06{:032}", 0));
+    assert!(quorate_base::hex(&bytes).ends_with(&expected), "{}", quorate_base::hex(&bytes));
+}

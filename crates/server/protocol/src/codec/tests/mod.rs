@@ -101,6 +101,7 @@ fn the_layout_never_changes() {
     let command = Command {
         author: quorate_state::Author::Unknown,
         wall_offset_ms: 0,
+        premises: Vec::new(),
         now_ms: 300,
         operation: Operation::Key(KeyOperation {
             key: "k".into(),
