@@ -58,7 +58,7 @@ CASES = [
     case("config write -", stdin=b'Kind = "exported-services" Name = "default"'),
     case("config delete -kind=exported-services -name=default"),
 ]
-WARNING = re.compile(r"^Warning: exported-services/.*has no cluster peering or partitions\n", re.MULTILINE)
+WARNING = re.compile(r"^Warning: .*(has no cluster peering or partitions|only a sidecar of the service does)\n", re.MULTILINE)
 
 
 def run(binary: str, agent: server.Server, directory: pathlib.Path, one: Case) -> tuple[int, str, str]:
