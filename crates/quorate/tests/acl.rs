@@ -81,7 +81,7 @@ fn each_route_holds_to_the_right_that_it_states() {
 }
 
 #[test]
-fn a_client_agent_with_laxer_acls_opens_nothing_of_the_cluster() {
+fn a_client_agent_with_laxer_acls_opens_nothing() {
     let port = free_port();
     let filled = Filled::start_with(&[&format!("-serf-lan-port={port}")]);
     let scratch = Scratch::new("acl-lax-client");
@@ -92,22 +92,17 @@ fn a_client_agent_with_laxer_acls_opens_nothing_of_the_cluster() {
         let client = Agent::start(&["-bind=127.0.0.1", &node, &data, &format!("-retry-join=127.0.0.1:{port}"), acl]);
         let configuration = |token| ask(&client, token, "GET", "/v1/operator/raft/configuration", "").0;
         wait_until("it has found the server", || configuration(MANAGEMENT) == 200);
+        wait_until("it follows its policy", || ask(&client, "", "GET", "/v1/agent/self", "").0 == 403);
+        manage(&client, "PUT", "/v1/agent/service/register", Filled::service());
         for Declaration { method, pattern, needs, .. } in quorate_http::routes() {
             let is_about_acls = pattern.starts_with("/v1/acl/");
-            // These follow the agent's own configuration, as in Consul.
-            let is_local = match pattern {
-                "/v1/agent/force-leave/" => name == "lax",
-                "/v1/event/list" => true,
-                _ => pattern.starts_with("/v1/agent/") || pattern.starts_with("/v1/acl/templated-"),
-            };
-            if is_local || needs == Needs::Nothing {
+            if needs == Needs::Nothing {
                 continue;
             }
             let (target, body) = filled.request(method, pattern);
             let (status, text) = ask(&client, "", method, &target, &body.to_string());
             let is_closed = match needs {
                 Needs::Sees(_) => text.matches(NAME).count() <= echoes(pattern),
-                _ if is_about_acls && name == "plain" => status == 401,
                 _ if pattern == "/v1/txn" => status == 409,
                 // The agent finds what is wrong with some requests before it asks a server.
                 _ => status == 403 || is_about_acls && status == 400,

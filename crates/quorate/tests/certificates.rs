@@ -12,7 +12,7 @@ use rcgen::{KeyPair, PKCS_ED25519, SigningKey as _};
 use serde_json::json;
 
 const WAITING: &str = "this agent waits for one";
-const GOT_ONE: &str = "got a certificate from the servers";
+const GOT_ONE: &str = "got a new certificate";
 
 /// The operator's certificates, and the ports of the one server.
 struct Site {

@@ -64,7 +64,7 @@ impl Filled {
         Self { agent, session, query, intention, written }
     }
 
-    fn service() -> Value {
+    pub(crate) fn service() -> Value {
         json!({ "Name": NAME, "Check": { "CheckID": NAME, "TTL": "1h", "Status": "passing" } })
     }
 
@@ -103,7 +103,7 @@ impl Filled {
             "/v1/failover/recovery/" | "/v1/failover/acknowledge/" => "1?comment=seen",
             "/v1/health/state/" => "any",
             "/v1/operator/datacenters/accept" => "?acls",
-            "/v1/operator/datacenters/merge/" => ID,
+            "/v1/operator/datacenters/merge/" | "/v1/operator/cluster/token/" => ID,
             "/v1/operator/datacenters/promote/" | "/v1/internal/federation-state/" => "dc1",
             "/v1/operator/datacenters/replicate/" if method == "DELETE" => "zebra/",
             "/v1/operator/datacenters/replicate/" => "zebra/?owner=dc1",

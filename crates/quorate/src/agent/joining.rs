@@ -1,5 +1,7 @@
 //! Wires up a node of a cluster that is joined with tokens, and hands out the secrets of a new cluster.
 
+use std::io::ErrorKind;
+use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
 
 use anyhow::Context as _;
@@ -22,6 +24,12 @@ pub(super) fn membership(settings: &Settings) -> Option<Membership> {
 /// Refuses a new agent that anybody could join, although nobody has said so.
 pub(super) fn check_openness(settings: &Settings) -> anyhow::Result<()> {
     let Openness::Unintended(address) = settings.openness else { return Ok(()) };
+    // A server on its own runs without its ports if the address is not of this machine.
+    let is_foreign =
+        || UdpSocket::bind((address.ip(), 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable);
+    if settings.is_sole_server() && !settings.cluster.joins_others() && is_foreign() {
+        return Ok(());
+    }
     anyhow::bail!(
         "any machine that reaches {address} could join this agent's cluster, and read and change all its data; \
          make a secure cluster with `quorate agent -server -init` and join it with -join-token, or set a gossip key \
@@ -73,7 +81,7 @@ pub(super) async fn found(
 fn instructions(settings: &Settings, init: &Init, secret: &InitSecret, token_file: &Path) -> String {
     let addresses = &settings.addresses;
     let place = quorate_cli::Place {
-        members: vec![std::net::SocketAddr::new(addresses.advertise, addresses.gossip.port()).to_string()],
+        members: vec![SocketAddr::new(addresses.advertise, addresses.gossip.port()).to_string()],
         server_port: addresses.nodes.port(),
         datacenter: settings.datacenter.clone(),
     };

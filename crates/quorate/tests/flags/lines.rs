@@ -64,6 +64,12 @@ pub(super) const LINES: &[(&str, &str)] = &[
     ("catalog datacenters", ""),
     ("catalog nodes", ""),
     ("catalog services", ""),
+    ("cluster app-token", "web"),
+    ("cluster remove", "n"),
+    ("cluster rotate", ""),
+    ("cluster status", ""),
+    ("cluster token create", ""),
+    ("cluster token revoke", "11111111-1111-4111-8111-111111111111"),
     ("completion", "bash"),
     ("config delete", "-kind=service-defaults -name=web"),
     ("config history", "-kind=service-defaults -name=web"),
@@ -143,10 +149,10 @@ pub(super) const LINES: &[(&str, &str)] = &[
 /// Commands and groups whose runs can't be compared this way. Other tests cover their flags.
 pub(super) const NOT_RUN: &[(&str, &[&str])] = &[
     ("it keeps running", &["agent", "connect proxy", "debug", "demo", "exec", "lock", "monitor", "snapshot agent"]),
-    ("it changes this machine", &["connect envoy", "connect redirect-traffic"]),
+    ("it changes this machine", &["cluster init", "cluster join", "connect envoy", "connect redirect-traffic"]),
     ("it needs a second cluster, or an old one", &["import", "migrate", "operator hand-back", "operator raft recover"]),
     ("it needs a deployed grid", &["grid apply", "grid plan", "grid show", "grid watch"]),
-    ("its result is random", &["keygen", "tls ca create", "tls cert create"]),
+    ("its result is random", &["cluster secrets", "keygen", "tls ca create", "tls cert create"]),
     ("its flags are the agent's", &["validate"]),
     ("it refuses each flag that its route has no place for", &["failover"]),
 ];

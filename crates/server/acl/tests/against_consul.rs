@@ -25,6 +25,17 @@ impl Case {
         let (token, resource) = (Authorizer::new(&rules, default), Resource::from_word(&self.resource).unwrap());
         names.iter().map(|name| letters(&token, resource, name)).collect::<Vec<_>>().join(" ")
     }
+
+    /// Consul's decisions, except that `Web` gets nothing that `web` is denied, where the catalog takes them for one.
+    fn in_any_case(&self, theirs: &str, names: &[String]) -> String {
+        let mut decisions = Vec::from_iter(theirs.split(' ').map(str::to_owned));
+        if theirs != "refused" && Resource::from_word(&self.resource).unwrap().ignores_case() {
+            let [lower, upper] = ["web", "Web"].map(|name| names.iter().position(|it| it == name).unwrap());
+            let both = decisions[lower].chars().zip(decisions[upper].chars());
+            decisions[upper] = both.map(|(lower, upper)| if lower == upper { upper } else { '-' }).collect();
+        }
+        decisions.join(" ")
+    }
 }
 
 fn letters(token: &Authorizer, resource: Resource, name: &str) -> String {
@@ -46,7 +57,7 @@ fn every_decision_is_the_one_that_consul_makes() {
         let case: Case = quorate_json::from_str(line).unwrap();
         untested.retain(|resource| resource.word() != case.resource);
         let ours = [DefaultPolicy::Deny, DefaultPolicy::Allow].map(|default| case.decisions(default, &names));
-        if ours != [case.deny, case.allow] {
+        if ours != [&case.deny, &case.allow].map(|theirs| case.in_any_case(theirs, &names)) {
             differences += &format!("{line}\n  but we decide {ours:?}\n");
         }
     }

@@ -49,6 +49,8 @@ pub enum Code {
     AnyoneCanRunCommands,
     /// The secrets of all tokens, or the gossip key, can be read over the network without a token.
     AnyoneCanReadSecrets,
+    /// Gossip on the network is not encrypted.
+    GossipUnencrypted,
     /// A server answers nobody.
     ServerUnreachable,
     /// A server answers, but does not keep up with the leader.
@@ -97,8 +99,6 @@ pub enum Code {
     InvalidAuthMethod,
     /// A stored binding rule can't work with its auth method.
     InvalidBindingRule,
-    /// Gossip on the network is not encrypted.
-    GossipUnencrypted,
     /// Nodes on the network don't verify each other's certificates.
     TlsUnverified,
     /// No snapshot is on record.

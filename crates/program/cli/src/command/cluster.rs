@@ -17,9 +17,6 @@ use super::output::{Failure, at_most_one, note, print, print_block, table, text}
 use crate::agent::Agent;
 use crate::flags::{BareFlags, ClusterCommand, HttpFlags, JoinTokenCommand};
 
-/// The file in the first server's data directory that has the cluster's first management token.
-pub const MANAGEMENT_TOKEN_FILE: &str = "management-token";
-
 const ROUTE: &str = "/v1/operator/cluster";
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

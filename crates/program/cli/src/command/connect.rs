@@ -8,13 +8,15 @@ use quorate_api::client::{Address, AddressError, Client, ClientSettings, Consist
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
-use super::MANAGEMENT_TOKEN_FILE;
 use super::output::Failure;
 use crate::flags::{AgentFlags, HttpFlags, TenantFlags, TlsFlags, go_bool};
 use quorate_config::input;
 
 /// How long an agent may take to answer before the next one is tried.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The file in the first server's data directory that has the cluster's first management token.
+pub const MANAGEMENT_TOKEN_FILE: &str = "management-token";
 
 /// That of the package.
 const USUAL_DATA_DIRECTORY: &str = "/var/lib/quorate";

@@ -15,9 +15,9 @@ use quorate_node::Membership;
 use serde_json::{Value, json};
 use tokio::process::Command;
 
-use super::MANAGEMENT_TOKEN_FILE;
 use super::tokens::New;
 use crate::agent::Agent;
+use crate::command::connect::MANAGEMENT_TOKEN_FILE;
 use crate::command::output::{Failure, print, print_block};
 use crate::command::systemd::{output, systemctl};
 use crate::flags::{ClusterInitFlags, ClusterJoinFlags, MachineFlags};

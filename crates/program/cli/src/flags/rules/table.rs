@@ -67,7 +67,7 @@ pub(super) const RULES: &[(&[&str], &[Rule])] = &[
         &[Filled(&["config", "kubernetes-host", "kubernetes-ca-cert", "kubernetes-service-account-jwt"])],
     ),
     (&["acl binding-rule create"], &[Filled(&["selector"])]),
-    (&["cluster init", "cluster join"], &[Filled(&["bind", "config-dir", "join-token", "node", "unit"])]),
+    (&["cluster init", "cluster join"], &[Filled(&["bind", "config-dir", "node", "unit"])]),
     (&["acl binding-rule update"], &[Filled(&["bind-name"]), Excludes("clear", &["selector"])]),
     (&["acl policy create"], &[Need(&["token-secret"], &["from-token"]), Filled(&["valid-datacenter"])]),
     (&["acl policy delete", "acl policy read", "acl role delete", "acl role read"], &[Excludes("id", &["name"])]),

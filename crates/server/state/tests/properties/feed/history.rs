@@ -10,10 +10,10 @@ use uuid::Uuid;
 
 use crate::properties::{commands, laws};
 
-/// A secret, and what its token may not read. Rules tell spellings apart, and the catalog doesn't.
+/// A secret, and what its token may not read, or whole rules. A grant tells spellings apart, and the catalog doesn't.
 pub(super) const RULES: [(Option<&str>, &[&str]); 5] = [
     (Some("secret"), &[]),
-    (Some("secret"), &[r#"node "N1""#, r#"key "a/b""#]),
+    (Some("secret"), &[r#"node_prefix """#, r#"node_prefix "n" { policy = "read" }"#, r#"key "a/b""#]),
     (Some("secret"), &[r#"service "Web""#, r#"node "n2""#, r#"key_prefix "a/""#]),
     (Some("secret"), &[r#"service "web""#, r#"key "b""#]),
     (None, &[r#"node "n1""#, r#"key "a""#]),
@@ -142,7 +142,8 @@ fn permissions(rules: usize) -> Permissions {
     if denied.is_empty() {
         return Permissions::all(caller);
     }
-    let text = Vec::from_iter(denied.iter().map(|what| format!(r#"{what} {{ policy = "deny" }}"#))).join("\n");
+    let rule = |what: &&str| format!("{what} {}", if what.ends_with('}') { "" } else { r#"{ policy = "deny" }"# });
+    let text = Vec::from_iter(denied.iter().map(rule)).join("\n");
     let authorizer = Arc::new(Authorizer::new([&quorate_acl::parse(&text).unwrap().rules], DefaultPolicy::Allow));
     let bearer = Bearer::Token(Uuid::from_u128(7));
     Permissions::new(caller, Arc::new(Held { bearer, expires_ms: None, digest: [rules as u8; 32], authorizer }))
