@@ -28,9 +28,7 @@ def build(page: Page, shells: dict[str, Shell]) -> None:
     for shell, command in [(s2, for_servers), (s3, for_servers), (app1, for_clients)]:
         shell.run(command)
     check("a token that is used up fails", not app2.attempt(for_servers)[0])
-    check("and leaves nothing behind", app2.run("ls /etc/quorate; systemctl is-active quorate || true") == "quorate.hcl
-inactive
-")
+    check("and leaves nothing behind", app2.run("ls /etc/quorate; systemctl is-active quorate || true") == "quorate.hcl\ninactive\n")
     app2.run(for_clients)
     page.repeat(s1, "autopilot health")
     print(f"the cluster was healthy after {time.monotonic() - started:.0f} s")

@@ -12,6 +12,7 @@ from page import QUORATE_BIN, ROOT, Page, Shell, becomes, check, follow, wait_un
 PREVIOUS_BIN = os.environ.get("QUORATE_BIN_090f572", QUORATE_BIN)
 SERVERS = ["s1", "s2", "s3"]
 COMMON = 'data_dir = "/var/lib/quorate"\nretry_join = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]\n'
+COMMON += 'encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="\n'
 INSTALL = """
 id quorate || useradd --system --user-group quorate
 install /shared/bin/previous /usr/local/bin/quorate

@@ -115,6 +115,8 @@ def a_removed_node_is_out_at_once(world: World) -> None:
 
     client.kill()
     client.wipe()
+    assert "it was revoked" in client.refusal()
+    client.set_arguments(invited(server))
     client.up()
     until_whole([server], [client])
 
@@ -137,10 +139,17 @@ def machines_start_unattended_in_any_order(world: World) -> None:
     assert not any(secret in node.printed() for secret in secrets.values() for node in world.nodes)
 
     # The first server must not make a second cluster when it has lost its disk.
-    first = servers[0]
-    first.kill()
+    first, *others = servers
+    for server in servers:
+        server.kill()
     first.wipe()
-    assert "the join token is used up" in first.refusal()
+    before = len(first.printed())
+    first.start()
+    until("it waits", lambda: "waiting for more of the init.servers" in first.printed()[before:])
+    for server in others:
+        server.up()
+    until("it has been refused", lambda: not first.is_running())
+    assert "the join token is used up" in first.printed()[before:]
     until("there is a new leader", lambda: client.request("PUT", "/v1/kv/a", b"")[0] == 200)
     first.environment["QUORATE_JOIN_TOKEN"] = client.quorate("cluster", "token", "create", "-server", "-quiet")
     first.up()
@@ -159,7 +168,28 @@ def a_lone_server_becomes_the_first_with_its_data(world: World) -> None:
     same(client.request("GET", "/v1/kv/kept", token="")[0], 403)
 
 
+def a_restore_locks_nobody_out_and_lets_nobody_in(world: World) -> None:
+    snapshot = str(world.directory / "open.snap")
+    old = world.add("b0", "-dev").up()
+    old.quorate("kv", "put", "kept", "yes")
+    old.quorate("snapshot", "save", snapshot)
+    server, _, for_clients = world.init("b1")
+    client = world.add("b2", *for_clients).up()
+    server.quorate("snapshot", "restore", snapshot)
+    same(client.quorate("kv", "get", "kept"), "yes")
+    same(client.request("PUT", "/v1/acl/bootstrap", token="")[0], 403)
+    accessor = json.loads(client.request("GET", "/v1/acl/token/self", token=client.kept()["token"])[1])["AccessorID"]
+    assert "cluster remove" in server.attempt("acl", "token", "delete", f"-id={accessor}").stderr
+    until("it answers DNS", lambda: client.dig("b1.node.consul") == [server.address])
+
+    client.stop()
+    client.name = "other"
+    client.set_arguments([])
+    assert "start it with -node=b2" in client.refusal()
+
+
 STORIES = [
+    a_restore_locks_nobody_out_and_lets_nobody_in,
     a_cluster_outlives_its_servers_certificates_and_keys,
     a_removed_node_is_out_at_once,
     machines_start_unattended_in_any_order,

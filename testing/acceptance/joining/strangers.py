@@ -144,6 +144,12 @@ def a_gossip_key_protects_the_server_port(world: World) -> None:
     client.stop()
     client.up().quorate("kv", "put", "a", "2")
 
+    forgetful = [f"-retry-join={server.address}", "-disable-keyring-file"]
+    other = world.add("k4", *forgetful, f"-encrypt={OTHER_KEY}").up()
+    other.stop()
+    other.set_arguments([*forgetful, "-encrypt="])
+    assert "had a gossip key and now has none" in other.refusal()
+
 
 def a_client_follows_the_servers_policy(world: World) -> None:
     world.token = str(uuid.uuid4())

@@ -18,7 +18,8 @@ from server import Agent, ServerError, free_port
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 MANAGEMENT_TOKEN = "11111111-0000-4000-8000-000000000000"
 TOKENS = f'tokens {{ initial_management = "{MANAGEMENT_TOKEN}", agent = "{MANAGEMENT_TOKEN}" }}'
-ACL = f'-hcl=acl {{ enabled = true, default_policy = "deny", {TOKENS} }}'
+KEY = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="
+ACL = f'-hcl=encrypt = "{KEY}" acl {{ enabled = true, default_policy = "deny", {TOKENS} }}'
 # A cluster is back within seconds of any step. A multiple of that is a failure, not a slow machine.
 WAIT_SECONDS_MAX = 90
 POLL_SECONDS = 0.05

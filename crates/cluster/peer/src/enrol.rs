@@ -88,6 +88,29 @@ pub async fn certificates_at(host: &Host, tls: &Tls, address: &str) -> Result<Ve
     within_time(address, look).await
 }
 
+/// What [`answer_as_new`] says.
+pub const NEW_SERVER: &str = "this server is new, and waits to join a cluster";
+
+/// Refuses every caller with [`NEW_SERVER`], one at a time. Returns only if it can't listen.
+pub async fn answer_as_new(host: &Host, at: SocketAddr) -> io::Error {
+    const CALLER_TIMEOUT: Duration = Duration::from_millis(500);
+    let answering = async {
+        let mut listener = host.network.listen(at)?;
+        loop {
+            let (mut stream, _) = listener.accept().await?;
+            let refusal = async {
+                // Unread bytes would reset the connection.
+                stream.read_u8().await?;
+                greet::write(&mut stream, &[], &Greeting::Denial(NEW_SERVER.to_owned())).await
+            };
+            // The caller asks again.
+            let _ = timeout(CALLER_TIMEOUT, refusal).await;
+        }
+    };
+    let Err(error): io::Result<std::convert::Infallible> = answering.await;
+    error
+}
+
 async fn within_time<T>(address: &str, exchange: impl Future<Output = Result<T, DialProblem>>) -> Result<T, DialError> {
     let late = |_| Err(DialProblem::NotGreeted("it took too long to answer".to_owned()));
     let answer = timeout(ANSWER_TIMEOUT, exchange).await.unwrap_or_else(late);

@@ -52,7 +52,7 @@ mod wrong_protocol;
 pub use consul::{ConsulConnection, ConsulHandler, Opening};
 pub use dial::{Target, resolve};
 pub use endpoint::Endpoint;
-pub use enrol::{Registrar, certificates_at, enrol};
+pub use enrol::{NEW_SERVER, Registrar, answer_as_new, certificates_at, enrol};
 pub use error::{CallError, DialError, DialProblem, Outcome, Refusal};
 pub use identity::{Identity, Role};
 pub use inbound::{Handler, Peer, Request};

@@ -239,7 +239,7 @@ pub(super) fn resolve(
     let dns = resolver.dns();
     let peers = resolver.peers(server_name(&datacenter, &dns.zone.domain));
     let certificates =
-        resolver.certificates(&node.name, dns.zone.domain.trim_end_matches('.'), &cluster, &acl, addresses.advertise);
+        resolver.certificates(&node.name, dns.zone.domain.trim_end_matches('.'), &cluster, &acl, &addresses);
     let checks = resolver.checks(&addresses, &acl);
     let log = resolver.log();
     let process = resolver.process();

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use quorate_base::{Host, text_file};
 use quorate_config::Settings;
-use quorate_config::settings::Mode;
+use quorate_config::settings::{Mode, Openness};
 use quorate_gossip::keyring::{self, Key, Keyring};
 
 use super::data_directory::gossip_directory;
@@ -17,14 +17,26 @@ use super::data_directory::gossip_directory;
 const FILE: &str = "configured-key";
 
 fn directory(settings: &Settings) -> Option<PathBuf> {
-    let (Mode::Disk(directory), true) = (&settings.mode, settings.gossip.keeps_keys) else { return None };
+    let Mode::Disk(directory) = &settings.mode else { return None };
     Some(gossip_directory(directory))
 }
 
 /// The gossip keys in the data directory. If there are any, they are used instead of the configured one.
 pub(super) fn kept(settings: &Settings) -> anyhow::Result<Option<Keyring>> {
-    let Some(directory) = directory(settings) else { return Ok(None) };
+    let Some(directory) = directory(settings).filter(|_| settings.gossip.keeps_keys) else { return Ok(None) };
     Keyring::load(&*Host::real().disk, &directory).with_context(|| directory.join(keyring::FILE).display().to_string())
+}
+
+/// Refuses to run open because a key has gone missing, as with an empty variable.
+pub(super) fn check_not_lost(settings: &Settings) -> anyhow::Result<()> {
+    let has_none =
+        settings.openness == Openness::Inherited && settings.gossip.key.is_none() && kept(settings)?.is_none();
+    let before = directory(settings).filter(|_| has_none).map(|directory| recorded(&directory)).transpose()?;
+    anyhow::ensure!(
+        before.flatten().is_none_or(|before| before == digest(None)),
+        "this agent had a gossip key and now has none, so any machine could join; set encrypt again, or add -insecure"
+    );
+    Ok(())
 }
 
 /// Refuses a configured key that is new, and would not be used. Returns a warning if it may be new.
@@ -50,7 +62,11 @@ pub(super) fn check(settings: &Settings) -> anyhow::Result<Option<String>> {
 pub(super) fn record(settings: &Settings, host: &Host) -> anyhow::Result<()> {
     let Some(directory) = directory(settings) else { return Ok(()) };
     let digest = digest(settings.gossip.key.as_ref());
-    if kept(settings)?.is_none() || recorded(&directory)?.is_some_and(|before| before == digest) {
+    let is_current = match recorded(&directory)? {
+        Some(before) => before == digest,
+        None => settings.gossip.key.is_none() && kept(settings)?.is_none(),
+    };
+    if is_current {
         return Ok(());
     }
     text_file::replace(&*host.disk, &directory, FILE, &digest)

@@ -354,6 +354,9 @@ async fn start_node(
     if settings.openness == Openness::Alone && !settings.is_dev {
         info!("this server was given no address and no peers, so no other machine can join it; -init makes a cluster");
     }
+    if settings.openness == Openness::Inherited && ports.closed.is_none() {
+        warn!("any machine that reaches this agent can join its cluster; `quorate doctor` says how to close it");
+    }
     if has_log {
         host.spawn(say_what_was_recovered(node.clone()));
     }

@@ -100,7 +100,7 @@ async fn remove(flags: BareFlags) -> Result<(), Failure> {
     let node = argument(flags.arguments, "the name of the node")?;
     let client = connect(&flags.http).await?;
     delete(&client, &format!("node/{node}"), "Error removing the node").await?;
-    print(format!("Removed {node}: its certificate and its token no longer work."))?;
+    print(format!("Removed {node}: its certificate, its ACL token and the join token that it used no longer work."))?;
     until_rotated(&client).await?;
     print("The keys that it knew are replaced.")
 }

@@ -10,7 +10,7 @@ use quorate_protocol::{CertificateNames, DefaultPolicy};
 use quorate_state::Secret;
 use serde_json::{Map, Value};
 
-use super::{AclSettings, ClusterSettings, Resolver};
+use super::{AclSettings, Addresses, ClusterSettings, Resolver};
 use crate::input;
 use crate::{introduced, network};
 
@@ -92,11 +92,11 @@ impl Resolver<'_> {
         domain: &str,
         cluster: &ClusterSettings,
         acl: &AclSettings,
-        advertise: IpAddr,
+        addresses: &Addresses,
     ) -> CertificateSettings {
         let lifetime = self.certificate_lifetime();
         if self.is_joined {
-            let enrolment = Some(self.joining(node, domain, cluster, advertise));
+            let enrolment = Some(self.joining(node, domain, cluster, addresses));
             return CertificateSettings { enrolment, accepts_tokens: false, introductions: None, lifetime };
         }
         self.check_without_joining();

@@ -12,7 +12,7 @@ use super::certificates::{
     ACCEPTS_INTRO_TOKENS, ACCEPTS_TOKENS, ASKS_WITH_INTRO_TOKEN, ASKS_WITH_TOKEN, EnrolmentSettings,
 };
 use super::resolver::{hours, seconds};
-use super::{ClusterSettings, Resolver};
+use super::{Addresses, ClusterSettings, Resolver};
 use crate::entry::asks;
 
 const INIT: &str = "init.enabled";
@@ -47,7 +47,7 @@ impl Resolver<'_> {
         node: &str,
         domain: &str,
         cluster: &ClusterSettings,
-        advertise: IpAddr,
+        &Addresses { nodes, advertise, .. }: &Addresses,
     ) -> EnrolmentSettings {
         self.check_conflicts();
         let entry = self.way_in(node);
@@ -67,7 +67,7 @@ impl Resolver<'_> {
         }
         let usual = Issuing::new(domain.to_owned());
         let issuing = Issuing { is_for_joining: true, lifetime: self.certificate_lifetime(), ..usual };
-        let credential = Credential::Joining(Arc::new(Joiner::new(self.is_server(), entry, issuing)));
+        let credential = Credential::Joining(Arc::new(Joiner::new(self.is_server(), nodes, entry, issuing)));
         EnrolmentSettings { credential, names, servers, clouds: cluster.clouds.clone(), takes_token: false }
     }
 

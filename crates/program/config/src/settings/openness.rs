@@ -38,8 +38,10 @@ pub enum Openness {
     Alone,
     /// Only this machine, or only callers that have a secret.
     Closed,
-    /// Anybody who reaches them: the configuration says so, or the data directory was in use before.
+    /// Anybody who reaches them: the configuration says so.
     Open,
+    /// Anybody who reaches them. The data directory was in use before, so the agent starts.
+    Inherited,
     /// Anybody who reaches this address, and nobody has said so. The agent must not start.
     Unintended(SocketAddr),
 }
@@ -78,7 +80,8 @@ impl Resolver<'_> {
             None if self.is_unreachable() => Openness::Alone,
             None => Openness::Closed,
             Some(_) if is_guarded || self.ports_needed() == PortsNeeded::Disabled => Openness::Closed,
-            Some(_) if self.is_on("insecure") || self.has_been_member() => Openness::Open,
+            Some(_) if self.is_on("insecure") => Openness::Open,
+            Some(_) if self.has_been_member() => Openness::Inherited,
             Some(address) => Openness::Unintended(address),
         }
     }

@@ -67,8 +67,19 @@ impl AclWriter {
             {
                 Err(Refusal::Other("Deletion of the request's authorization token is not permitted".to_owned()))
             }
+            AclRequest::Delete(AclId::Token(accessor)) if let Some(node) = self.joined_node(accessor) => {
+                Err(Refusal::Other(format!(
+                    "this is the token of the node {node:?}; `quorate cluster remove` shuts that out"
+                )))
+            }
             AclRequest::Delete(id) => commit(leader, AclOperation::Delete(id)).await,
         }
+    }
+
+    /// The name of the node that has got this token by joining.
+    fn joined_node(&self, accessor: uuid::Uuid) -> Option<String> {
+        let state = self.acl.store.published();
+        state.roster()?.nodes.values().find(|node| node.id == accessor).map(|node| node.name.clone())
     }
 
     pub(super) async fn lead(&self, wait: LeaderWait) -> Result<Leading<'_>, Refusal> {

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 
 use quorate_base::Host;
 use quorate_consensus::{NodeId, Progress, Role};
-use quorate_protocol::{Site, Status};
+use quorate_protocol::{Applicant, Application, Grant, Site, Status};
 use quorate_state::{Format, State};
 use tokio::sync::watch;
 use uuid::Uuid;
@@ -37,6 +37,14 @@ pub(crate) struct Local {
     pub(crate) allows_by_default: bool,
     /// Set when the node has its pools.
     pub(crate) use_keys: std::sync::OnceLock<UseKeys>,
+    /// Set when a node of a cluster that is joined with tokens runs.
+    pub(crate) joiner: std::sync::OnceLock<std::sync::Arc<dyn Keyholder>>,
+}
+
+/// A node that has its cluster's keys.
+pub(crate) trait Keyholder: Send + Sync {
+    /// Gives them to a server that has missed them. Without them, that can't help to elect a leader.
+    fn pass_keys_on(&self, host: &Host, applicant: &Applicant, application: &Application) -> Option<Grant>;
 }
 
 /// Has a node's pools use the gossip keys of a revision of the cluster's CA, and announces that revision.

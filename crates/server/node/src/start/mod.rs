@@ -105,6 +105,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         datacenter,
         cluster: std::sync::OnceLock::new(),
         use_keys: std::sync::OnceLock::new(),
+        joiner: std::sync::OnceLock::new(),
         configured_primary: config.primary_datacenter,
         format_newest,
         format_automatic_max: config.format_automatic_max,

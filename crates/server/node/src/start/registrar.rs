@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use quorate_ca::agents;
 use quorate_peer::Registrar;
-use quorate_protocol::{Body, CaRequest, message};
+use quorate_protocol::{Body, CaRequest, Reply, message};
 use rustls::pki_types::CertificateDer;
 
 use crate::node::{Asker, Node, read_request};
@@ -40,6 +40,12 @@ impl Registrar for Issuer {
                 }
                 Body::Ca(CaRequest::Sign(_) | CaRequest::Introduce(..) | CaRequest::Enrol(..)) => {}
                 _ => return Err("a node without a certificate can only ask for one".to_owned()),
+            }
+            if let (Body::Ca(CaRequest::Enrol(applicant, application)), Some(joiner)) =
+                (&request.body, node.local.joiner.get())
+                && let Some(grant) = joiner.pass_keys_on(&node.local.host, applicant, application)
+            {
+                return Ok(message::encode_reply(&Ok(Reply::Grant(grant.into())), format));
             }
             let tells_refusals_apart = matches!(request.body, Body::Ca(CaRequest::Enrol(..)));
             let reply = node.serve(request, node.leader_wait().for_others()).await.reply().await;

@@ -146,14 +146,14 @@ async fn run(host: Host, number: u8, secret: InitSecret, started: watch::Sender<
         _ => Entry::Join(secret.invitation(is_server)),
     };
     let issuing = Issuing { is_for_joining: true, lifetime: LIFETIME, ..Issuing::new("consul".to_owned()) };
-    let joiner = Arc::new(Joiner::new(is_server, Some(entry), issuing.clone()));
+    let joiner = Arc::new(Joiner::new(is_server, (ip(number), 8300).into(), Some(entry), issuing.clone()));
     let mut cluster = world::cluster(&host, number);
     let enrolment = Enrolment {
         host: host.clone(),
         tls: cluster.tls.clone(),
         datacenter: "dc1".to_owned(),
         names: CertificateNames { node: format!("n{number}"), ..CertificateNames::default() },
-        servers: vec![format!("{}:8300", ip(1))],
+        servers: SERVERS.map(|server| format!("{}:8300", ip(server))).into(),
         discovery: Vec::new(),
         fallback: None,
         credential: Credential::Joining(joiner.clone()),
@@ -203,4 +203,24 @@ fn nodes_join_renew_and_rotate_under_faults() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         runtime.block_on(survives(seed));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_has_missed_a_rotation_completes_a_majority() {
+    let mut site = Site::new(1);
+    site.heal();
+    site.settle().await;
+    // Now all three vote.
+    sleep(LIFETIME).await;
+    site.kill(3);
+    site.ask(1, calls::rotate_agent_root()).await.unwrap();
+    sleep(2 * LIFETIME).await;
+    assert_ne!(gossip_keys(&site.machine(2).disk), gossip_keys(&site.machine(3).disk));
+    // The one that is left has no state until there is a leader.
+    site.kill(1);
+    site.kill(2);
+    site.start(2);
+    site.start(3);
+    sleep(3 * LIFETIME).await;
+    assert!(site.ask(3, calls::cluster_overview()).await.is_some());
 }

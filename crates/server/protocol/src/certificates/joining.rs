@@ -13,6 +13,8 @@ pub struct Application {
     pub is_server: bool,
     /// The secret of a join token, until the cluster knows the credential.
     pub join_token: Option<Secret>,
+    /// The revision of the keys that it has.
+    pub revision: u64,
 }
 
 /// The cluster's keys, as far as a node may have them, and where its servers are.
@@ -26,6 +28,8 @@ pub struct ClusterAccess {
     pub gossip_keys: Vec<Secret>,
     /// Only for servers: the CA's key. With it, they sign for themselves when all their certificates have expired.
     pub ca_key: Option<Secret>,
+    /// Only for servers: the ids of all servers that may have these keys.
+    pub server_ids: Vec<uuid::Uuid>,
     /// The server ports.
     pub servers: Vec<String>,
     /// The gossip ports of the same servers.

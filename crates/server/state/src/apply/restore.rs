@@ -110,6 +110,7 @@ impl State {
         }
         // The CA belongs to the cluster too: the certificates of running agents must stay valid.
         restored.ca = self.ca.take();
+        self.pass_access_to(&mut restored);
         restored.roster = self.roster.take();
         // That of services is the archive's, if it has one. The new index voids what was proposed for the old one.
         restored.service_ca = restored.service_ca.or_else(|| self.service_ca.take());

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use crate::{
-    JOIN_TOKENS_MAX, JOINED_NODES_MAX, JoinToken, JoinedNode, REVOKED_NODES_MAX, Refusal, Response, Roster,
-    RosterOperation, State, fold,
+    AclEntry, JOIN_TOKENS_MAX, JOINED_NODES_MAX, JoinToken, JoinedNode, MANAGEMENT_POLICY, REVOKED_NODES_MAX, Refusal,
+    Response, Roster, RosterOperation, State, Token, fold,
 };
 
 impl State {
@@ -14,7 +14,7 @@ impl State {
         let mut roster = self.roster.as_deref().cloned().unwrap_or_default();
         let changed = match operation {
             RosterOperation::AddToken(token, now_ms) => roster.add_token(token, now_ms),
-            RosterOperation::Join(node, token) => roster.join(node, token),
+            RosterOperation::Join(node) => roster.join(node),
             RosterOperation::RemoveToken(id) => {
                 roster.tokens.retain(|token| token.id != id);
                 Ok(())
@@ -29,6 +29,29 @@ impl State {
         }
         self.roster = Some(Arc::new(roster));
         Response::Done
+    }
+
+    /// In a cluster that is joined with tokens, a restore locks out neither the nodes nor the operators, and lets nobody
+    /// bootstrap the ACLs. The archive may be of a different cluster, or of one without ACLs.
+    pub(super) fn pass_access_to(&self, restored: &mut Self) {
+        let Some(roster) = &self.roster else { return };
+        Arc::make_mut(&mut restored.acl).bootstrapped = restored.acl.bootstrapped.or(self.acl.bootstrapped);
+        let policy = self.policy(MANAGEMENT_POLICY).filter(|_| restored.policy(MANAGEMENT_POLICY).is_none());
+        let of_nodes = roster.nodes.values().filter_map(|node| self.token(node.id));
+        let manages = |token: &&Arc<Token>| {
+            token.auth_method.is_empty() && token.grants.policies.iter().any(|link| link.id == MANAGEMENT_POLICY)
+        };
+        let tokens = of_nodes.chain(self.acl.tokens.values().filter(manages)).map(|token| {
+            let mut token = Token::clone(token);
+            token.grants.policies.retain(|link| link.id == MANAGEMENT_POLICY || restored.policy(link.id).is_some());
+            token.grants.roles.retain(|link| restored.role(link.id).is_some());
+            AclEntry::Token(token.into())
+        });
+        for entry in Vec::from_iter(policy.cloned().map(AclEntry::Policy).into_iter().chain(tokens)) {
+            if !restored.acl.is_taken(&entry) {
+                Arc::make_mut(&mut restored.acl).put(entry);
+            }
+        }
     }
 }
 
@@ -45,7 +68,7 @@ impl Roster {
         Ok(())
     }
 
-    fn join(&mut self, node: JoinedNode, token: Option<Uuid>) -> Result<(), String> {
+    fn join(&mut self, node: JoinedNode) -> Result<(), String> {
         match self.node(&node.name) {
             Some(known) if known.id == node.id => return Ok(()),
             None if self.nodes.len() >= JOINED_NODES_MAX => {
@@ -59,7 +82,7 @@ impl Roster {
                 "this data directory has joined before, under a different name or as a node that was removed".into()
             );
         }
-        if let Some(id) = token {
+        if let Some(id) = node.token {
             let token = self.tokens.iter_mut().find(|token| token.id == id).ok_or("the join token was revoked")?;
             if let Some(left) = &mut token.uses_left {
                 *left = left.checked_sub(1).ok_or("the join token is used up")?;
@@ -73,7 +96,10 @@ impl Roster {
 
     fn remove(&mut self, id: Uuid) {
         let removed = Vec::from_iter(self.nodes.extract_if(.., |_, node| node.id == id));
-        removed.iter().for_each(|(_, node)| self.revoke(node));
+        for (_, node) in removed {
+            self.tokens.retain(|token| Some(token.id) != node.token);
+            self.revoke(&node);
+        }
     }
 
     fn revoke(&mut self, node: &JoinedNode) {
@@ -93,7 +119,7 @@ mod tests {
     use super::*;
 
     fn node(id: u128, name: &str) -> JoinedNode {
-        JoinedNode { id: Uuid::from_u128(id), name: name.into(), is_server: false, joined_ms: 0 }
+        JoinedNode { id: Uuid::from_u128(id), name: name.into(), is_server: false, joined_ms: 0, token: None }
     }
 
     #[test]
@@ -102,9 +128,12 @@ mod tests {
         let mut roster = Roster::default();
         roster.add_token(JoinToken { id, is_for_servers: false, expires_ms: 5, uses_left: Some(2) }, 0).unwrap();
         for asking in [node(1, "a"), node(1, "a"), node(2, "b"), node(1, "a")] {
-            assert_eq!(roster.join(asking, Some(id)), Ok(()));
+            assert_eq!(roster.join(JoinedNode { token: Some(id), ..asking }), Ok(()));
         }
-        assert_eq!(roster.join(node(3, "c"), Some(id)).unwrap_err(), "the join token is used up");
+        assert_eq!(
+            roster.join(JoinedNode { token: Some(id), ..node(3, "c") }).unwrap_err(),
+            "the join token is used up"
+        );
         assert_eq!(roster.nodes.len(), 2);
     }
 
@@ -112,12 +141,12 @@ mod tests {
     fn a_node_that_was_replaced_or_removed_stays_out() {
         let mut roster = Roster::default();
         for joining in [node(1, "a"), node(2, "b"), node(3, "A")] {
-            roster.join(joining, None).unwrap();
+            roster.join(joining).unwrap();
         }
         roster.remove(Uuid::from_u128(2));
         assert_eq!((&roster.revoked[..], roster.removals), (&[1, 2].map(Uuid::from_u128)[..], 2));
         for refused in [node(1, "a"), node(2, "c"), node(3, "d")] {
-            assert!(roster.join(refused, None).is_err());
+            assert!(roster.join(refused).is_err());
         }
     }
 }

@@ -52,6 +52,8 @@ pub struct JoinedNode {
     pub is_server: bool,
     /// When it joined, in milliseconds since the Unix epoch.
     pub joined_ms: u64,
+    /// The id of its join token; `None` for the first server.
+    pub token: Option<Uuid>,
 }
 
 /// A change to the [`Roster`]. Each may be repeated.
@@ -61,9 +63,9 @@ pub enum RosterOperation {
     AddToken(JoinToken, u64),
     /// Removes a join token.
     RemoveToken(Uuid),
-    /// Adds a node, with a use of this join token unless it is the first server. It replaces a node of the same name.
-    Join(JoinedNode, Option<Uuid>),
-    /// Removes the node with this id.
+    /// Adds a node, with a use of its join token. It replaces a node of the same name.
+    Join(JoinedNode),
+    /// Removes the node with this id, and the join token that it knows.
     Remove(Uuid),
 }
 

@@ -69,7 +69,7 @@ impl Ca {
         if Membership::of(&state).is_ok() {
             return Ok(());
         }
-        change(leader, RosterOperation::Join(founding.node.clone(), None)).await?;
+        change(leader, RosterOperation::Join(founding.node.clone())).await?;
         for token in &founding.tokens {
             change(leader, RosterOperation::AddToken(token.clone(), 0)).await?;
         }
@@ -111,7 +111,7 @@ impl Ca {
     ) -> Result<Uuid, Refusal> {
         let state = self.store.snapshot();
         let roster = Membership::of(&state)?.roster;
-        let Application { credential, is_server, join_token } = application;
+        let Application { credential, is_server, join_token, .. } = application;
         let name = &applicant.names.node;
         let id = credential.digest().id();
         let role = if *is_server { "a server" } else { "a client agent" };
@@ -128,7 +128,7 @@ impl Ca {
         }
         let Some(join_token) = join_token.as_ref().filter(|_| !roster.revoked.contains(&id)) else {
             const REMEDY: &str = "to join again, start it with an empty data directory and a new join token";
-            return Err(Refusal::denied(format!("{name:?} was removed, replaced or renamed; {REMEDY}")));
+            return Err(Refusal::denied(format!("{name:?} was removed or replaced; {REMEDY}")));
         };
         let now_ms = self.acl.now_ms();
         let token = roster.token(join_token.digest().id());
@@ -145,8 +145,14 @@ impl Ca {
         if let Some(namesake) = namesake {
             self.check_replaceable(namesake, *is_server)?;
         }
-        let node = JoinedNode { id, name: name.clone(), is_server: *is_server, joined_ms: now_ms };
-        change(signer.leader, RosterOperation::Join(node, token.map(|token| token.id))).await?;
+        let node = JoinedNode {
+            id,
+            name: name.clone(),
+            is_server: *is_server,
+            joined_ms: now_ms,
+            token: token.map(|token| token.id),
+        };
+        change(signer.leader, RosterOperation::Join(node)).await?;
         info!(node = name, is_server, replaces = namesake.is_some(), "a node has joined");
         Ok(id)
     }
@@ -206,6 +212,7 @@ impl Ca {
             chain: keys.chain.clone(),
             gossip_keys: keys.gossip.clone(),
             ca_key: node.is_server.then(|| ca.key.clone()),
+            server_ids: roster.nodes.values().filter(|it| it.is_server && node.is_server).map(|it| it.id).collect(),
             servers: servers.iter().map(|server| server.address.to_string()).collect(),
             members: self.gossip_addresses(&servers)?,
         };

@@ -35,6 +35,7 @@ pub(crate) const REVISION_TAG: &str = "keys";
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a step waits for a live node. One that is stuck, or lies, must not keep an old key in use.
 const STEP_TIMEOUT: Duration = Duration::from_mins(2);
+const ROOT_BACKDATING: Duration = Duration::from_hours(365 * 24);
 /// How many roots a chain leads back through. Verifiers take ten intermediates.
 const CHAIN_MAX: usize = 8;
 
@@ -47,7 +48,9 @@ pub(crate) fn first(host: &Host, issuing: &Issuing, key: Secret) -> Result<Built
 }
 
 fn new_root(host: &Host, issuing: &Issuing, key: &Secret) -> Result<Root, quorate_ca::Error> {
-    let valid = issuing.validity(host.wall.now_ms(), issuing.root_lifetime);
+    let mut valid = issuing.validity(host.wall.now_ms(), issuing.root_lifetime);
+    // If this clock is fast, the root must still be valid when it has been corrected.
+    valid.start = valid.start.saturating_sub(ROOT_BACKDATING.as_millis() as u64);
     Ok(Root { trusted_until_ms: valid.end, certificate: cluster::create_root(key, host.random.uuid(), valid)? })
 }
 

@@ -51,7 +51,8 @@ impl Enrolment {
         let request = self.first_request(applicant)?;
         let caller = if self.credential.is_agent_token() { agent.clone() } else { Caller::anonymous() };
         let mut problems = Vec::new();
-        if let Some(decision) = self.first_decision(addresses, &request, &caller, &mut problems).await {
+        let addresses = if self.joiner().is_some() { self.each_server(addresses).await } else { addresses.to_vec() };
+        if let Some(decision) = self.first_decision(&addresses, &request, &caller, &mut problems).await {
             return decision;
         }
         for discovery in &self.discovery {

@@ -8,14 +8,16 @@ use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
 use quorate_ca::{InitSecret, Invitation, agents, cluster};
 use quorate_peer::OwnCertificate;
-use quorate_protocol::{Applicant, Application, Caller, CertificateNames, ClusterAccess, Founding, Grant, calls};
+use quorate_protocol::{Applicant, Application, Caller, ClusterAccess, Founding, Grant, calls};
 use quorate_state::{BuiltInCa, ClusterKeys, JoinToken, JoinedNode, Root, Secret};
 use quorate_tls::Roots;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
+use uuid::Uuid;
 
 use super::membership::Membership;
 use super::{Credential, Enrolment, Failure, PAUSE_MIN, Renewal, files};
@@ -23,6 +25,7 @@ use crate::certificates::agent_ca::Issuing;
 use crate::certificates::agent_ca::rotation::{self, REVISION_TAG};
 use crate::certificates::identities::Identities;
 use crate::certificates::requester::Requester;
+use crate::local::Keyholder;
 use crate::membership::pool::join_once;
 use crate::routing::members::{Presence, claimants};
 
@@ -54,6 +57,8 @@ pub struct Init {
 /// A node's way into a cluster that is joined with tokens.
 pub struct Joiner {
     is_server: bool,
+    /// Where it will listen, if it is a server.
+    pub(super) server_port: SocketAddr,
     entry: Option<Entry>,
     /// The names and lifetimes, for what a server signs itself.
     issuing: Issuing,
@@ -63,8 +68,8 @@ pub struct Joiner {
 
 impl Joiner {
     /// Without an `entry`, the node must have joined before.
-    pub fn new(is_server: bool, entry: Option<Entry>, issuing: Issuing) -> Self {
-        Self { is_server, entry, issuing, membership: Mutex::default() }
+    pub fn new(is_server: bool, server_port: SocketAddr, entry: Option<Entry>, issuing: Issuing) -> Self {
+        Self { is_server, server_port, entry, issuing, membership: Mutex::default() }
     }
 
     /// What the node has from its cluster. Call this after [`Enrolment::begin`].
@@ -92,7 +97,32 @@ impl Joiner {
 
     pub(super) fn application(&self) -> Application {
         let join_token = self.invitation().map(|invitation| invitation.secret);
-        Application { credential: self.membership().credential.as_str().into(), is_server: self.is_server, join_token }
+        let Membership { credential, revision, .. } = self.membership();
+        Application { credential: credential.as_str().into(), is_server: self.is_server, join_token, revision }
+    }
+
+    fn sign_for_server(&self, host: &Host, mut applicant: Applicant, id: Uuid) -> Result<String, String> {
+        let membership = self.membership();
+        let (Some(root), Some(key)) = (membership.roots.first(), membership.ca_key.as_deref()) else {
+            return Err("this node doesn't have the CA's key".into());
+        };
+        applicant.names.dns_names.push(self.issuing.server_name(&membership.datacenter));
+        let valid = self.issuing.validity(host.wall.now_ms(), self.issuing.lifetime);
+        let signed = cluster::sign((root, &key.into()), &applicant, id, host.random.uuid(), valid);
+        signed.map_err(|error| format!("the certificate can't be made: {error}"))
+    }
+}
+
+impl Keyholder for Joiner {
+    fn pass_keys_on(&self, host: &Host, applicant: &Applicant, application: &Application) -> Option<Grant> {
+        let membership = self.membership();
+        let access = membership.access();
+        let id = application.credential.digest().id();
+        if application.revision >= access.revision || !access.server_ids.contains(&id) {
+            return None;
+        }
+        let certificate = self.sign_for_server(host, applicant.clone(), id).ok()?;
+        Some(Grant { token: None, access: Some(access), ..membership.regrant(certificate) })
     }
 }
 
@@ -104,20 +134,27 @@ impl Enrolment {
 
     /// Joins or makes the cluster, or goes on with what was kept. Then the node has a certificate and the gossip keys.
     pub(super) async fn begin_joining(&self, joiner: &Joiner) -> Result<Renewal, Failure> {
-        match Membership::load(&*self.host.disk, &self.files).map_err(|error| error.to_string())? {
-            Some(kept) => *joiner.membership.lock().or_abort() = kept,
-            None => self.remember(joiner, Membership::new(self.new_credential())).await?,
-        }
-        if joiner.membership().has_joined() {
+        let kept = Membership::load(&*self.host.disk, &self.files).map_err(|error| error.to_string())?;
+        let mut membership = kept.unwrap_or_else(|| Membership::new(self.new_credential()));
+        if membership.has_joined() {
+            *joiner.membership.lock().or_abort() = membership;
             return self.resume(joiner).await;
         }
+        membership.node.clone_from(&self.names.node);
+        membership.datacenter.clone_from(&self.datacenter);
+        self.remember(joiner, membership).await?;
+        let anybody = Caller::anonymous();
         match &joiner.entry {
-            Some(Entry::Init(init)) if !self.finds_servers().await => self.prepare_founding(joiner, init).await,
+            Some(Entry::Init(init)) if self.is_first(init).await => self.prepare_founding(joiner, init).await,
             Some(Entry::Init(Init { secret: None, .. })) => {
                 Err("a cluster runs at the addresses to join already; join it with a join token instead of -init"
                     .into())
             }
-            Some(_) => self.obtain_first(&Caller::anonymous()).await,
+            Some(_) if joiner.is_server => tokio::select! {
+                obtained = self.obtain_first(&anybody) => obtained,
+                never = self.say_it_is_new(joiner) => match never {},
+            },
+            Some(_) => self.obtain_first(&anybody).await,
             None => Err("this node has not joined a cluster; give it a join token".into()),
         }
     }
@@ -145,6 +182,13 @@ impl Enrolment {
 
     /// A client agent starts with an expired certificate, since it has checks to run while the servers are away.
     async fn resume(&self, joiner: &Joiner) -> Result<Renewal, Failure> {
+        let Membership { node, datacenter, .. } = joiner.membership();
+        if !node.eq_ignore_ascii_case(&self.names.node) || datacenter != self.datacenter {
+            return Err(format!(
+                "this data directory is that of {node}; start it with -node={node} -datacenter={datacenter}"
+            )
+            .into());
+        }
         if joiner.membership().ca_key.is_some() != joiner.is_server {
             let (role, remedy) = if joiner.is_server { ("client agent", "without") } else { ("server", "with") };
             return Err(format!("this node has joined as a {role}; start it {remedy} -server").into());
@@ -160,20 +204,6 @@ impl Enrolment {
         }
         self.trust(joiner, None, roots(&joiner.membership().roots))?;
         self.obtain_first(&Caller::anonymous()).await
-    }
-
-    /// Whether a server answers at any address to join. Then a first server has lost its data, and must not start over.
-    async fn finds_servers(&self) -> bool {
-        let mut addresses = self.servers.clone();
-        for discovery in &self.discovery {
-            addresses.extend(discovery.addresses().await.unwrap_or_default().iter().map(SocketAddr::to_string));
-        }
-        for address in &addresses {
-            if quorate_peer::certificates_at(&self.host, &self.tls, address).await.is_ok() {
-                return true;
-            }
-        }
-        false
     }
 
     /// Makes the cluster's keys. They enter the log when this server has one.
@@ -243,30 +273,16 @@ impl Enrolment {
         let id = joiner.application().credential.digest().id();
         Founding {
             ca,
-            node: JoinedNode { id, name: self.names.node.clone(), is_server: true, joined_ms: now_ms },
+            node: JoinedNode { id, name: self.names.node.clone(), is_server: true, joined_ms: now_ms, token: None },
             tokens: [true, false].map(token).into(),
             management_token: secret.management_token(),
         }
     }
 
     /// A certificate for a server from its own copy of the CA's key.
-    pub(super) fn sign_itself(&self, joiner: &Joiner, mut applicant: Applicant) -> Result<Grant, Failure> {
-        let membership = joiner.membership();
-        let (Some(root), Some(key)) = (membership.roots.first(), membership.ca_key.as_deref()) else {
-            return Err("this node doesn't have the CA's key".into());
-        };
-        applicant.names = self.certified_names(joiner);
-        let valid = joiner.issuing.validity(self.host.wall.now_ms(), joiner.issuing.lifetime);
+    pub(super) fn sign_itself(&self, joiner: &Joiner, applicant: Applicant) -> Result<Grant, Failure> {
         let id = joiner.application().credential.digest().id();
-        let certificate = cluster::sign((root, &key.into()), &applicant, id, self.host.random.uuid(), valid);
-        Ok(membership.regrant(certificate.map_err(|error| format!("the certificate can't be made: {error}"))?))
-    }
-
-    /// The names that this node asks for, and that of servers if it is one.
-    fn certified_names(&self, joiner: &Joiner) -> CertificateNames {
-        let mut names = self.names.clone();
-        names.dns_names.extend(joiner.is_server.then(|| joiner.issuing.server_name(&self.datacenter)));
-        names
+        Ok(joiner.membership().regrant(joiner.sign_for_server(&self.host, applicant, id)?))
     }
 
     /// Before a node shows its join token at an address, trusts the CA there if the token pins it.

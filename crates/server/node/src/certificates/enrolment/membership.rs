@@ -19,6 +19,9 @@ pub struct Membership {
     version: u32,
     /// It is saved before the node asks to join. So the node can ask again if the answer is lost.
     pub(super) credential: String,
+    /// The name and the datacenter with which it has asked.
+    pub(super) node: String,
+    pub(super) datacenter: String,
     /// On the first server, until the cluster is in its log: the init secret.
     pub(super) founding: Option<String>,
     pub(super) revision: u64,
@@ -28,6 +31,7 @@ pub struct Membership {
     pub(super) gossip_keys: Vec<String>,
     pub(super) ca_key: Option<String>,
     pub(super) token: Option<String>,
+    pub(super) server_ids: Vec<String>,
     pub(super) servers: Vec<String>,
     pub(super) members: Vec<String>,
 }
@@ -80,10 +84,24 @@ impl Membership {
             chain: access.chain.clone(),
             gossip_keys: access.gossip_keys.iter().map(exposed).collect(),
             ca_key: access.ca_key.as_ref().map(exposed),
-            token: grant.token.as_ref().map(exposed),
+            token: grant.token.as_ref().map(exposed).or_else(|| self.token.clone()),
+            server_ids: access.server_ids.iter().map(ToString::to_string).collect(),
             servers: access.servers.clone(),
             members: access.members.clone(),
             ..self.clone()
+        }
+    }
+
+    /// What a server passes on to a different one.
+    pub(super) fn access(&self) -> ClusterAccess {
+        ClusterAccess {
+            revision: self.revision,
+            chain: self.chain.clone(),
+            gossip_keys: self.gossip_keys.iter().map(|key| key.as_str().into()).collect(),
+            ca_key: self.ca_key.as_deref().map(Secret::from),
+            server_ids: self.server_ids.iter().filter_map(|id| id.parse().ok()).collect(),
+            servers: self.servers.clone(),
+            members: self.members.clone(),
         }
     }
 

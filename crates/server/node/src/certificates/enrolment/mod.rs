@@ -9,6 +9,7 @@
 
 mod asking;
 mod files;
+mod first_server;
 mod inherited;
 mod joining;
 mod membership;
@@ -151,6 +152,9 @@ impl Enrolment {
     /// Renews the certificate for as long as the agent runs: when it is due, and when a server refuses it. `renewed` is
     /// called after the files have changed.
     pub async fn keep(self, identities: Arc<Identities>, due: Renewal, renewed: impl Fn(&Grant)) {
+        if let Credential::Joining(joiner) = &self.credential {
+            identities.node.local.joiner.get_or_init(|| joiner.clone());
+        }
         tokio::join!(self.keep_renewing(&identities, due, renewed), self.follow_removals(&identities.node));
     }
 

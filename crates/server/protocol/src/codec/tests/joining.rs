@@ -17,7 +17,13 @@ fn token() -> JoinToken {
 }
 
 fn node() -> JoinedNode {
-    JoinedNode { id: Uuid::from_u128(2), name: "Node-1".into(), is_server: true, joined_ms: 301 }
+    JoinedNode {
+        id: Uuid::from_u128(2),
+        name: "Node-1".into(),
+        is_server: true,
+        joined_ms: 301,
+        token: Some(token().id),
+    }
 }
 
 fn roster() -> Roster {
@@ -40,7 +46,7 @@ pub(super) fn operations() -> Vec<(&'static str, Operation)> {
     vec![
         ("add-join-token", change(RosterOperation::AddToken(token(), 299))),
         ("remove-join-token", change(RosterOperation::RemoveToken(token().id))),
-        ("join", change(RosterOperation::Join(node(), Some(token().id)))),
+        ("join", change(RosterOperation::Join(node()))),
         ("remove-joined", change(RosterOperation::Remove(node().id))),
         ("announce-keys", Operation::SetCa(ca(Rotation::Announced).into())),
         ("switch-keys", Operation::SetCa(ca(Rotation::Switched).into())),
@@ -54,7 +60,8 @@ pub(super) fn records() -> Vec<(&'static str, Record)> {
 pub(crate) fn requests() -> Vec<(String, Body)> {
     let names = CertificateNames { node: node().name, ..CertificateNames::default() };
     let applicant = Applicant { names, public_key: b"key"[..].into(), private_key: LocalKey::default() };
-    let application = Application { credential: "sesame".into(), is_server: true, join_token: Some("sesame".into()) };
+    let application =
+        Application { credential: "sesame".into(), is_server: true, join_token: Some("sesame".into()), revision: 1 };
     let founding =
         Founding { ca: ca(Rotation::Complete), node: node(), tokens: vec![token()], management_token: "sesame".into() };
     let requests = [
@@ -75,6 +82,7 @@ pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
         chain: vec!["chain".into()],
         gossip_keys: vec!["sesame".into()],
         ca_key: Some("sesame".into()),
+        server_ids: vec![node().id],
         servers: vec!["10.0.0.1:8300".into()],
         members: members.clone(),
     });
