@@ -30,6 +30,8 @@ MODULE = "github.com/hashicorp/consul"
 API_VERSIONS = {"1.8.19": "1.9.1"}
 # Three minutes on two idle cores; a machine busy with other builds needs several times that.
 BUILD_SECONDS_MAX = 45 * 60
+# Since Go 1.27, encoding/json words its errors differently than in the Go that these releases were built with.
+GO_ENVIRONMENT = os.environ | {"GOEXPERIMENT": "nojsonv2"}
 
 
 class NoReference(Exception):
@@ -83,7 +85,7 @@ def _build(target: pathlib.Path, version: str) -> None:
 def _go(directory: str, *arguments: str) -> str:
     try:
         done = subprocess.run(
-            ["go", *arguments], cwd=directory, capture_output=True, text=True, timeout=BUILD_SECONDS_MAX
+            ["go", *arguments], cwd=directory, env=GO_ENVIRONMENT, capture_output=True, text=True, timeout=BUILD_SECONDS_MAX
         )
     except FileNotFoundError as error:
         raise NoReference("go is not installed; install it or name a Consul 1.13.9 in CONSUL_BIN") from error
