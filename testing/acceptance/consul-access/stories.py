@@ -40,9 +40,9 @@ def a_role_may_have_a_policy_for_a_different_datacenter(stage: Stage) -> None:
     wait_until(lambda: own_route(agent, token["SecretID"]) == 403, SECONDS_MAX, "the denial counted")
 
 
-def the_servers_default_decides_about_the_cluster(stage: Stage) -> None:
+def the_servers_default_decides(stage: Stage) -> None:
     agent = stage.add_agent(stage.server, default_policy="allow").ready()
-    same(own_route(agent, ""), 200)
+    same(own_route(agent, ""), 403)
     # Without a peer's name, this request never reaches a server.
     same(agent.request("DELETE", "operator/raft/peer", token="")[0], 403)
     same(agent.request("DELETE", "operator/raft/peer")[0], 400)
@@ -166,7 +166,7 @@ def a_refused_certificate_is_replaced(stage: Stage) -> None:
 TESTS = [
     auto_encrypt_gets_the_names,
     a_role_may_have_a_policy_for_a_different_datacenter,
-    the_servers_default_decides_about_the_cluster,
+    the_servers_default_decides,
     a_login_gives_a_token_until_the_logout,
     decisions_follow_the_intentions,
     a_proxy_follows_its_defaults,

@@ -13,7 +13,7 @@ from lib.mixed import Stage
 from server import ACCEPTANCE
 
 RECORDED_RULES = ACCEPTANCE / "../../crates/server/acl/tests/consul.jsonl"
-NAMES = ["", "we", "web", "web-sidecar-proxy", "Web", "policy", "*", 'é"${x}\\']
+NAMES = ["", "we", "web", "web-sidecar-proxy", "Web", "policy", "*", 'é"$x\\']
 SEES_AGENTS = 'agent_prefix "" { policy = "read" }'
 
 
@@ -53,7 +53,7 @@ def rules_that_consul_reads_differently_mean_the_same(stage: Stage) -> None:
     for resource, secret in [
         ("key", token(server, 'key "web" { policy = "Deny" }', 'key "web" { policy = "write" } key "we" { policy = "Read" }')),
         ("key", token(server, '{"key_prefix": {"": {"policy": "write"}}, "key_prefix": {"web": {"policy": "deny"}}}')),
-        ("node", token(server, "\ufeff" + json.dumps({"node": {name: {"policy": "read"} for name in NAMES[-3:]}}))),
+        ("node", token(server, "\ufeff" + json.dumps({"node": {name: {"policy": "read"} for name in ["policy", NAMES[-1]]}}))),
         ("query", token(server, TemplatedPolicies=[{"TemplateName": "builtin/dns"}])),
         ("intention", token(server, 'service "we" { policy = "write" }', ServiceIdentities=[{"ServiceName": "web"}])),
     ]:

@@ -11,6 +11,7 @@ ROOT = ACCEPTANCE.parents[1]
 SOURCES = [*(ROOT / "crates/server/doctor/src").rglob("*.rs"), ROOT / "crates/quorate/src/agent/expiry/sources.rs"]
 SNAPSHOT = ROOT / "crates/quorate/fixtures/releases/090f572/archive.snap"
 PLACEHOLDERS = {"PATH": "data", "FILE": "file", "ADDRESS": "127.0.0.1", "DATACENTER": "dc1", "TOKEN": TOKEN, "{}": TOKEN}
+PLACEHOLDERS["=KEY"] = "=pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="
 # A command has accepted its arguments once it calls the agent, which is not there, or reads a server's data.
 ACCEPTED = re.compile(r"(?i)connection refused|agent running|raft contains no Raft log")
 

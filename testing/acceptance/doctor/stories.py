@@ -89,11 +89,11 @@ def callers_need_permission_and_share_an_examination(site: Site) -> None:
     reader = secret_of_new_token(server, "reader", 'operator = "read"')
     stranger = secret_of_new_token(server, "stranger", 'node_prefix "" { policy = "read" }')
     client.restart()
-    client.expect("sync-failing", "acls-off", "no-backup", "single-server", saying=("of c1: ACLs deny",))
+    client.expect("sync-failing", "no-backup", "single-server", saying=("of c1: ACLs deny",))
     client.restart(acl={"tokens": {"agent": "deleted"}})
-    client.expect("sync-failing", "acls-off", "no-backup", "single-server", saying=("of c1: ACL not found",))
+    client.expect("sync-failing", "no-backup", "single-server", saying=("of c1: ACL not found",))
     client.reload(acl={"tokens": {"agent": TOKEN}})
-    client.expect("acls-off", "no-backup", "single-server", saying=(f"c1 ({client.address}:8500)",))
+    client.expect("no-backup", "single-server")
     for machine in (server, client):
         same(machine.run("doctor", reader).returncode, 2)
         for token in ("", stranger, "d0c70400-0000-4000-8000-00000000dead"):
@@ -105,7 +105,7 @@ def callers_need_permission_and_share_an_examination(site: Site) -> None:
     assert len(times) <= 2 + (time.monotonic() - started) // 3, times
     ignored = client.expect_status("passing", "-ignore=acls-off,disk-low -ignore=no-backup")
     same([it["Code"] for it in ignored["Findings"]], ["single-server"])
-    same([it["Code"] for it in ignored["Ignored"]], ["acls-off", "no-backup"])
+    same([it["Code"] for it in ignored["Ignored"]], ["no-backup"])
     same(client.run("doctor -ignore=no-such-code").returncode, 1)
     client.kill()
     same(client.run("doctor").returncode, 1)

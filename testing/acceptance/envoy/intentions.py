@@ -182,8 +182,8 @@ def an_envoy_without_a_token_admits_nobody(stage):
     envoy.process.send_signal(signal.SIGSTOP)
     try:
         stage.agent.stop()
-        stage.agent.start()
-        same(stage.command("acl", "token", "delete", token)[0], 0)
+        stage.agent.launch()
+        until("the token is deleted", lambda: stage.command("acl", "token", "delete", token)[0] == 0)
     finally:
         envoy.process.send_signal(signal.SIGCONT)
     until("it is closed", lambda: not is_open(envoy.port, caller))

@@ -19,7 +19,7 @@ def the_raft_configuration(both):
 @case
 def the_autopilot_configuration(both):
     both.get(AUTOPILOT)
-    both.put(AUTOPILOT, {"MinQuorum": 3, "LastContactThreshold": "1500ms", "RedundancyZoneTag": "zone"})
+    both.put(AUTOPILOT, {"MinQuorum": 3, "LastContactThreshold": "1500ms", "RedundancyZoneTag": "zone", "ServerStabilizationTime": "10s"})
     for query in ["", "?stale", "?consistent", "?pretty", "?dc=dc1", "?index=x", "?dc=elsewhere", "?ns=team"]:
         both.get(f"{AUTOPILOT}{query}")
     both.put(AUTOPILOT, {"cleanupdeadservers": False, "ServerStabilizationTime": 1000, "ModifyIndex": 7})

@@ -43,7 +43,8 @@ const RULES: [fn(&Evidence) -> Vec<Finding>; 15] = [
 ];
 
 /// How to add a server. A command can't list the settings that secure a cluster.
-const ADD_SERVER: &str = "`quorate agent -server -data-dir=PATH -retry-join=ADDRESS`, with the same gossip, TLS and ACL settings as the others";
+const ADD_SERVER: &str = "what `quorate cluster token create -server` prints or, in a cluster without join tokens, \
+    `quorate agent -server -data-dir=PATH -retry-join=ADDRESS -encrypt=KEY` with the same TLS and ACL settings as the others";
 
 /// Commands that Consul's servers refuse, and the remedy that takes their place.
 const ONLY_FOR_OUR_SERVERS: [&str; 2] = ["agent -server", "raft recover"];
