@@ -249,7 +249,7 @@ fn validate_refuses_what_a_start_would() {
     assert_eq!((output.status.code(), text(&output.stderr)), (Some(0), String::new()));
     let output = run(QUORATE, &["validate", "-data-dir=/nowhere", &part]);
     assert!(output.status.success() && text(&output.stderr).starts_with("a new agent would not start"));
-    let output = run(QUORATE, &["validate", "-insecure", "-data-dir=/nowhere", &part]);
+    let output = run(QUORATE, &["validate", "-data-dir=/nowhere", &part, &scratch.file("open.hcl", "insecure = true")]);
     assert_eq!((output.status.code(), text(&output.stderr)), (Some(0), String::new()));
     let secure = scratch.file("tls.hcl", "tls { https {\ncert_file = \"/nope\"\nkey_file = \"/nope.key\" } }");
     let output = run(QUORATE, &["validate", "-dev", &secure]);

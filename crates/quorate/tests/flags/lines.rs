@@ -169,6 +169,7 @@ pub(super) const HARMLESS: &[(&str, &str, &str)] = &[
     ("acl templated-policy list", "meta", "a list of names has no metadata"),
     ("login", "type", "the server knows the method's type; only oidc needs a different flow"),
     ("login", "token-sink-file", "this login fails before that"),
+    ("cluster token create", "quiet", "this agent was not started with -init, and refuses before that"),
     ("maint", "disable", "the line has it already"),
     ("operator datacenters accept", "acls", "the line has it already"),
     ("acl translate-rules", "token-accessor", "the line has it already"),

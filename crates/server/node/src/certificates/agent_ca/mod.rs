@@ -5,6 +5,7 @@
 //! [`quorate_ca::agents`] makes keys and certificates, and reads them.
 
 mod inherited;
+mod membership;
 mod roster;
 pub(crate) mod rotation;
 mod signing;

@@ -4,7 +4,6 @@
 //! - A node gets the keys of a state in which it belongs to the cluster. So one that was removed learns no later key.
 //! - Only a node that joined with a token for servers gets the CA's key, or the name of servers.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_ca::{Invitation, cluster};
@@ -14,12 +13,13 @@ use quorate_protocol::{
     Applicant, Application, ClusterAccess, ClusterOverview, Founding, Grant, NewJoinToken, Refusal,
 };
 use quorate_state::{
-    AclEntry, AclId, AclOperation, BuiltInCa, ClusterKeys, Grants, JoinToken, JoinedNode, NodeIdentity, Operation,
-    Roster, RosterOperation, State, TemplatedPolicy, Token,
+    AclEntry, AclId, AclOperation, BuiltInCa, Grants, JoinToken, JoinedNode, NodeIdentity, Operation, Roster,
+    RosterOperation, TemplatedPolicy, Token,
 };
 use tracing::{info, warn};
 use uuid::Uuid;
 
+use super::membership::Membership;
 use super::signing::{Signer, addresses_of_servers, not_made};
 use super::{Ca, rotation};
 use crate::acl::commit;
@@ -28,25 +28,6 @@ use crate::routing::members::{Presence, Server, servers};
 use crate::server::Leading;
 
 const NOT_FOR_JOINING: &str = "this cluster was not made with -init, so nodes don't join it with tokens";
-
-/// The parts of a state that say who belongs to the cluster, and with which keys.
-pub(super) struct Membership<'a> {
-    pub(super) ca: &'a BuiltInCa,
-    pub(super) keys: &'a ClusterKeys,
-    pub(super) roster: &'a Arc<Roster>,
-}
-
-impl<'a> Membership<'a> {
-    pub(super) fn of(state: &'a State) -> Result<Self, Refusal> {
-        let parts = || Some(Self { ca: state.ca()?, keys: state.ca()?.cluster.as_ref()?, roster: state.roster()? });
-        parts().ok_or_else(|| Refusal::Other("the first server has yet to make the cluster; try again".to_owned()))
-    }
-
-    /// The root that signs, in PEM.
-    pub(super) fn root(&self) -> &'a str {
-        self.ca.roots.first().map_or("", |root| &root.certificate)
-    }
-}
 
 impl Ca {
     pub(super) async fn registrar(&self, wait: LeaderWait) -> Result<Signer<'_>, Refusal> {

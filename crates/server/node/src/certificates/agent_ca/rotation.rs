@@ -22,7 +22,7 @@ use quorate_state::{AclId, AclOperation, BuiltInCa, ClusterKeys, Operation, Resp
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-use super::roster::Membership;
+use super::membership::Membership;
 use super::signing::{LAST_PART, not_made};
 use super::{Ca, Issuing};
 use crate::leader::{Duty, Leader};
