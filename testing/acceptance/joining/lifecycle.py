@@ -122,7 +122,7 @@ def a_removed_node_is_out_at_once(world: World) -> None:
 
 
 def machines_start_unattended_in_any_order(world: World) -> None:
-    printed = subprocess.run([QUORATE_BIN, "cluster", "secrets"], env=ENVIRONMENT, capture_output=True, text=True).stdout
+    printed = subprocess.check_output([QUORATE_BIN, "cluster", "secrets"], env=ENVIRONMENT, text=True)
     secrets = dict(line.split("=") for line in printed.splitlines() if not line.startswith("#"))
     world.token = secrets["CONSUL_HTTP_TOKEN"]
     servers, client = [world.add(f"u{number}") for number in [1, 2, 3]], world.add("u4")

@@ -16,6 +16,7 @@ from lib import agents, network
 from server import QUORATE_BIN
 
 SECONDS_MAX = 60
+COMMAND = re.compile(r"^ +quorate agent (.*)", re.MULTILINE)
 # The harness opens the agents of other programs.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("CONSUL_", "QUORATE_INSECURE"))}
 
@@ -61,7 +62,7 @@ class Node(agents.Agent):
     def attempt(self, *words: str, token: str | None = None) -> subprocess.CompletedProcess:
         environment = ENVIRONMENT | {"CONSUL_HTTP_TOKEN": self.world.token if token is None else token}
         command = self.host.command(str(QUORATE_BIN), *words)
-        return subprocess.run(command, env=environment, capture_output=True, text=True, timeout=SECONDS_MAX)
+        return subprocess.run(command, env=environment, capture_output=True, text=True, timeout=SECONDS_MAX, check=False)
 
     def quorate(self, *words: str, token: str | None = None) -> str:
         done = self.attempt(*words, token=token)
@@ -70,7 +71,7 @@ class Node(agents.Agent):
 
     def dig(self, name: str) -> list[str]:
         command = self.host.command("dig", "+short", "+time=2", "@127.0.0.1", "-p", "8600", name)
-        return sorted(subprocess.run(command, capture_output=True, text=True).stdout.split())
+        return sorted(subprocess.run(command, capture_output=True, text=True, check=False).stdout.split())
 
     def up(self) -> "Node":
         """Starts it, and waits until it serves."""
@@ -122,7 +123,7 @@ class World:
         """The first server, and the arguments that it prints for servers and for client agents."""
         first = self.add(name, "-server", "-init", *arguments).up()
         self.token = (first.data / "management-token").read_text().strip()
-        for_servers, for_clients = (shlex.split(line) for line in re.findall(r"^ +quorate agent (.*)", first.printed(), re.M))
+        for_servers, for_clients = map(shlex.split, COMMAND.findall(first.printed()))
         return first, for_servers, for_clients
 
     def close(self) -> None:
@@ -133,7 +134,7 @@ class World:
 
 def invited(by: Node, *flags: str) -> list[str]:
     """The arguments that `cluster token create` prints."""
-    return shlex.split(re.search(r"^ +quorate agent (.*)", by.quorate("cluster", "token", "create", *flags), re.M)[1])
+    return shlex.split(COMMAND.search(by.quorate("cluster", "token", "create", *flags))[1])
 
 
 def alive(asked: Node) -> list[str]:
