@@ -333,9 +333,9 @@ def an_open_server_is_secured_step_by_step(site: Site) -> None:
     server = site.add("s1", server=True, bootstrap_expect=1, enable_script_checks=True)
     server.start()
     server.back_up()
-    server.expect("anyone-can-run-commands", "acls-off", "gossip-unencrypted", "tls-unverified", "single-server")
+    server.expect("anyone-can-run-commands", "gossip-unencrypted", "acls-off", "tls-unverified", "single-server")
     server.reload(http_config={"allow_write_http_from": ["127.0.0.0/8"]})
-    server.expect("acls-off", "gossip-unencrypted", "tls-unverified", "single-server", saying=("can read everything",))
+    server.expect("gossip-unencrypted", "acls-off", "tls-unverified", "single-server", saying=("can read everything",))
     assert "won't count this snapshot as a backup" in server.warning_of("snapshot save backup.snap")
     server.restart(**secured | {"acl": secured["acl"] | {"default_policy": "allow"}, "http_config": {}})
     server.expect("anyone-can-run-commands", "acls-allow-by-default", "single-server")
@@ -415,7 +415,7 @@ def the_servers_of_consul_are_not_taken_for_healthy(site: Site) -> None:
     server.start()
     client = site.add("c1")
     client.start()
-    codes = ["not-examined", "acls-off", "gossip-unencrypted", "tls-unverified", "mixed-builds", "single-server"]
+    codes = ["gossip-unencrypted", "not-examined", "acls-off", "tls-unverified", "mixed-builds", "single-server"]
     client.expect(*codes, saying=("Consul's servers can't be examined", "Consul 1."))
     client.back_up()
     same(server.warning_of("snapshot save backup.snap"), "")
