@@ -211,7 +211,7 @@ OTHERS = [
     case("operator raft list-peers", own_server=True, table=True),
     case("operator raft list-peers -stale", own_server=True, table=True),
     case("operator raft list-peers -datacenter=elsewhere", errors=SAID),
-    case("operator raft list-peers x", ours=EXTRA_ARGUMENT),
+    case("operator raft list-peers x", own_server=True, table=True, ours=EXTRA_ARGUMENT),
     case("operator raft list-peers -http-addr=127.0.0.1:1", errors=SAID),
     case("snapshot save {dir}/saved", own_server=True),
     case("snapshot save -stale {dir}/saved", own_server=True),
@@ -252,7 +252,7 @@ CATALOG = [
     case("members", own_server=True, table=True),
     case("members -status=alive", own_server=True, table=True),
     # Consul ignores the argument.
-    case("members x", ours=EXTRA_ARGUMENT),
+    case("members x", own_server=True, table=True, ours=EXTRA_ARGUMENT),
     case("members -status=left"),
     case("members -status='('", errors=SAID),
     case("members -detailed -status=left"),
