@@ -117,7 +117,7 @@ const ELSEWHERE: &[(&str, &[&str], &str)] = &[
     ("PUT agent/", &["reason"], "acceptance/differential: agent_local"),
     ("PUT agent/", &["must-exist"], "commands::, without ACLs"),
     ("PUT history/undo/", &["prefix", "partial", "dry-run"], "history::"),
-    ("PUT operator/cluster/token", &["server", "ttl", "uses"], "acceptance/joining"),
+    ("PUT operator/cluster/token", &["new-datacenter", "server", "ttl", "uses"], "acceptance/joining"),
     ("PUT operator/datacenters/promote/", &["force"], "acceptance/datacenters"),
     ("GET agent/monitor", &["loglevel", "logjson"], "acceptance/cli: its answer never ends"),
     ("GET operator/migration", &["server", "depth", "join"], "acceptance/migration-servers"),

@@ -22,7 +22,7 @@ def install(shell: Shell) -> None:
 
 
 def build(page: Page, shells: dict[str, Shell]) -> None:
-    s1, s2, s3, app1, app2 = shells.values()
+    s1, s2, s3, app1, app2, west = shells.values()
     started = time.monotonic()
     for_servers, for_clients = re.findall("sudo .*", page.run(s1, "cluster init"))
     for shell, command in [(s2, for_servers), (s3, for_servers), (app1, for_clients)]:
@@ -36,16 +36,20 @@ def build(page: Page, shells: dict[str, Shell]) -> None:
     check("a second init is refused", "belongs to a cluster already" in s1.attempt("quorate cluster init")[1])
     app1.run(f"export CONSUL_HTTP_TOKEN={page.run(s1, 'app-token')}")
     page.run(app1, "services register")
+    printed = west.run(re.search("sudo .*", page.run(s1, "new-datacenter"))[0])
+    check("the new datacenter prints commands for its own machines", printed.count("cluster join -datacenter=west") == 2)
+    becomes("its server resolves the other's service", lambda: resolves(west, "web", "dc1."))
+    check("root there may write in the primary", west.attempt("quorate kv put -datacenter=dc1 from west")[0])
     check("the backup has the tokens", "ACLToken" in page.run(s1, "snapshot save"))
 
 
-def resolves(shell: Shell, service: str) -> bool:
-    return shell.attempt(f"dig +short @127.0.0.1 -p 8600 {service}.service.consul") == (True, "10.0.0.4\n")
+def resolves(shell: Shell, service: str, datacenter: str = "") -> bool:
+    return shell.attempt(f"dig +short @127.0.0.1 -p 8600 {service}.service.{datacenter}consul") == (True, "10.0.0.4\n")
 
 
 def check_promises(shells: dict[str, Shell]) -> None:
     s1, app1 = shells["s1"], shells["app1"]
-    becomes("every agent resolves the service", lambda: all(resolves(shell, "web") for shell in shells.values()))
+    becomes("every agent resolves the service", lambda: all(resolves(shell, "web", "dc1.") for shell in shells.values()))
     check("a request without a token is denied", "403" in shells["app2"].attempt("quorate kv put web/a 1")[1])
     check("the service's token writes no other keys", "403" in app1.attempt("quorate kv put a 1")[1])
     check("HTTP is closed to other machines", "Connection refused" in app1.attempt("quorate members -http-addr=10.0.0.1:8500")[1])
@@ -62,11 +66,12 @@ def check_promises(shells: dict[str, Shell]) -> None:
 
 
 def story(page: Page, directory: pathlib.Path) -> None:
-    with machines.boot(directory, {"current": QUORATE_BIN}, [*machines.NAMES, "app2"]) as shells:
+    with machines.boot(directory, {"current": QUORATE_BIN}, [*machines.NAMES, "app2", "west1"]) as shells:
         for shell in shells.values():
             install(shell)
         build(page, shells)
         check_promises(shells)
 
 
-follow("production-cluster", story)
+if __name__ == "__main__":
+    follow("production-cluster", story)

@@ -15,17 +15,24 @@ QUICK = f'-hcl=certificate_ttl = "{LIFETIME_SECONDS}s" autopilot {{ server_stabi
 
 
 @contextlib.contextmanager
-def application(node: Node, token: str):
+def application(node: Node, token: str, datacenter: str = "", lock: str = "leader"):
     """Holds a lock and writes. It must notice nothing."""
-    session = json.loads(node.request("PUT", "/v1/session/create", {"TTL": "10s"}, token=token)[1])["ID"]
-    same(node.request("PUT", f"/v1/kv/service/web/leader?acquire={session}", b"", token=token), (200, b"true"))
+
+    def request(method: str, path: str, body=None):
+        there = f"{'&' if '?' in path else '?'}dc={datacenter}" if datacenter else ""
+        return node.request(method, f"/v1/{path}{there}", body, token=token)
+
+    # A session in a different datacenter needs a node of that.
+    owner = {"Node": f"{datacenter}1", "Checks": []} if datacenter else {}
+    session = json.loads(request("PUT", "session/create", {"TTL": "10s", **owner})[1])["ID"]
+    same(request("PUT", f"kv/service/web/{lock}?acquire={session}", b""), (200, b"true"))
     answers, stop = [], threading.Event()
 
     def write() -> None:
         while not stop.wait(0.1):
             try:
-                answers.append(node.request("PUT", "/v1/kv/web/count", str(len(answers)).encode(), token=token))
-                answers.append((node.request("PUT", f"/v1/session/renew/{session}", token=token)[0], b"true"))
+                answers.append(request("PUT", "kv/web/count", str(len(answers)).encode()))
+                answers.append((request("PUT", f"session/renew/{session}")[0], b"true"))
             except OSError as error:
                 answers.append((0, error))
 
@@ -37,7 +44,7 @@ def application(node: Node, token: str):
         stop.set()
         writer.join()
     same(set(answers), {(200, b"true")})
-    same(node.get("/v1/kv/service/web/leader")[0].get("Session"), session)
+    same(json.loads(request("GET", f"kv/service/web/{lock}")[1])[0].get("Session"), session)
 
 
 def until_expired(stopped_at: float) -> None:

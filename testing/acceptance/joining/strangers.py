@@ -94,7 +94,7 @@ def wrong_tokens_and_false_servers_are_refused(world: World) -> None:
     assert "expired" in refusal(expiring)
     for_clients = invited(server)
     assert "it is for client agents" in refusal(["-server", *for_clients])
-    assert "is not for a server" in refusal(["-server", *for_clients[:-1], for_clients[-1].replace("qjc_", "qjs_")])
+    assert "not for a server" in refusal(["-server", *for_clients[:-1], for_clients[-1].replace("qjc_", "qjs_")])
     assert "a join token has 76 characters" in refusal([*for_clients[:-1], "-join-token="])
     same([node["Name"] for node in server.get("/v1/operator/cluster")["Nodes"]], ["t1", "t3"])
 

@@ -313,12 +313,17 @@ impl Gossip {
         self.shared.keys.current().primary().cloned()
     }
 
+    /// Whether this member hears only those that have one of its keys.
+    pub fn requires_key(&self) -> bool {
+        !self.shared.options.accepts_plain(&self.shared.keys.current())
+    }
+
     /// All keys of this member.
     pub fn keys(&self) -> Vec<Key> {
         self.shared.keys.current().keys().to_vec()
     }
 
-    /// Uses these keys from now on, without saving them. For an owner that [manages them](Settings::manages_keys).
+    /// Uses these keys from now on, without saving them. For an owner that [manages them](Settings::managed_keys).
     pub fn replace_keys(&self, keyring: Keyring) {
         self.shared.keys.replace(keyring);
     }

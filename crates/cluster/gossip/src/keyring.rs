@@ -112,12 +112,42 @@ pub enum KeyringError {
 pub struct Keyring {
     /// The primary key first.
     keys: Vec<Key>,
+    plaintext: Plaintext,
+}
+
+/// What is left of plaintext while a pool changes over to its first key.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Plaintext {
+    /// Nothing, unless the pool's options say so.
+    #[default]
+    Refused,
+    /// It is accepted, but not sent.
+    Accepted,
+    /// It is sent too. The keys only decrypt.
+    Sent,
 }
 
 impl Keyring {
     /// A keyring with one key.
     pub fn new(primary: Key) -> Self {
-        Self { keys: vec![primary] }
+        Self { keys: vec![primary], ..Self::default() }
+    }
+
+    /// A keyring of keys in base64, of which the first encrypts. An empty text stands for plaintext.
+    pub fn in_rotation<'a>(texts: impl IntoIterator<Item = &'a str>) -> Self {
+        let texts = Vec::from_iter(texts);
+        let plaintext = match texts.iter().position(|text| text.is_empty()) {
+            None => Plaintext::Refused,
+            Some(0) => Plaintext::Sent,
+            Some(_) => Plaintext::Accepted,
+        };
+        let keys = Vec::from_iter(texts.iter().filter_map(|text| Key::from_base64(text).ok()));
+        Self { plaintext, ..Self::of(&keys) }
+    }
+
+    /// Whether plaintext is still in use beside the keys.
+    pub fn plaintext(&self) -> Plaintext {
+        self.plaintext
     }
 
     /// A keyring with the first [`KEYS_MAX`] of these keys. The first is the primary one.
@@ -225,7 +255,7 @@ mod tests {
 
     #[test]
     fn a_key_is_not_shown_in_logs() {
-        assert_eq!(format!("{:?}", Keyring::new(key(65))), "Keyring { keys: [Key(16 bytes)] }");
+        assert_eq!(format!("{:?}", Keyring::new(key(65))), "Keyring { keys: [Key(16 bytes)], plaintext: Refused }");
     }
 
     #[test]

@@ -19,7 +19,7 @@ use crate::inbound::{Handler, Peer};
 use crate::local::Local;
 use crate::quota::{ConnectionPermit, Limits, Quota};
 use crate::secret::Statement;
-use crate::tls::Current;
+use crate::tls::{Current, NO_TLS};
 use crate::turns::Turns;
 use crate::wire::{Challenge, ENROLMENT, Greeting, PROTOCOL, SECURED, VERSION_NEWEST, VERSION_OLDEST};
 use crate::wrong_protocol;
@@ -27,7 +27,6 @@ use crate::wrong_protocol;
 /// How long a refused caller may take to read why.
 const DENIAL_TIMEOUT: Duration = Duration::from_secs(1);
 
-const NO_TLS: &str = "this server has no certificate and accepts only connections without TLS";
 const ONLY_TLS: &str = "this server accepts only connections with TLS (its verify_incoming is set); set verify_outgoing on the calling node";
 const NO_SECRET: &str = "the calling node doesn't have this server's gossip key, or has called for a different server";
 const NO_ENROLMENT: &str = "this server issues no certificates: its cluster was not made with -init, and has neither auto_encrypt.allow_tls nor auto_config.authorization";
@@ -79,6 +78,8 @@ pub(crate) struct Accepted {
     pub(crate) stream: Box<dyn Stream>,
     pub(crate) peer: Peer,
     pub(crate) certificate: Option<CertificateDer<'static>>,
+    /// What it was checked with.
+    pub(crate) tls: Arc<Current>,
     /// The quota of its role.
     pub(crate) quota: Arc<Quota>,
     pub(crate) permit: ConnectionPermit,
@@ -220,8 +221,7 @@ impl Greeter {
             return deny(stream, "it did not begin with a hello".to_owned()).await;
         };
         let here = self.local.identity();
-        let is_certified = tls.is_required && !chain.is_empty();
-        if !is_certified && !self.has_secret(&mut stream, &identity, &here).await? {
+        if chain.is_empty() && !self.has_secret(&mut stream, &identity, &here).await? {
             return deny(stream, NO_SECRET.to_owned()).await;
         }
         let accepted = choose_version(oldest, newest).and_then(|version| {
@@ -229,11 +229,12 @@ impl Greeter {
             if chain.first().is_some_and(|own| self.local.tls.is_revoked(own)) {
                 return Err(format!("{identity} was removed from the cluster"));
             }
-            if identity.role == Role::Server {
-                let remote = Some(&*identity.datacenter).filter(|there| *there != here.datacenter);
-                tls.check_server(&chain, remote)
-                    .map_err(|doubt| format!("{identity} is not accepted as a server: {doubt}"))?;
-            }
+            let remote = Some(&*identity.datacenter).filter(|there| *there != here.datacenter);
+            let (role, checked) = match identity.role {
+                Role::Server => ("a server", tls.check_server(&chain, remote)),
+                Role::Client => ("a client agent", tls.check_client(&chain)),
+            };
+            checked.map_err(|doubt| format!("{identity} is not accepted as {role}: {doubt}"))?;
             Ok((version, quota, quota.connect(address.ip())?))
         });
         let (version, quota, permit) = match accepted {
@@ -243,7 +244,7 @@ impl Greeter {
         let welcome = Greeting::Welcome { version, calls_max: self.calls_max, identity: here };
         greet::write(&mut stream, &[], &welcome).await?;
         let certificate = chain.into_iter().next();
-        Ok(Accepted { stream, peer: Peer { identity, address }, certificate, quota: quota.clone(), permit })
+        Ok(Accepted { stream, peer: Peer { identity, address }, certificate, tls, quota: quota.clone(), permit })
     }
 
     /// Whether the caller proves the cluster's secret, or needs none.

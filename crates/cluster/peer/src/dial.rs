@@ -18,6 +18,7 @@ use crate::local::Local;
 use crate::machine::Budget;
 use crate::outbound::Outbound;
 use crate::secret::Statement;
+use crate::tls::NO_TLS;
 use crate::wire::{Greeting, PROTOCOL, SECURED, VERSION_NEWEST, VERSION_OLDEST};
 
 /// How long a name server may take.
@@ -56,7 +57,8 @@ impl Dialler {
         let failed = |problem| DialError { address: target.address.clone(), problem };
         let addresses = resolve(&self.local.host, &target.address).await.map_err(failed)?;
         let (stream, address) = connect(&self.local.host, &addresses).await.map_err(failed)?;
-        let greeted = timeout(GREETING_TIMEOUT, self.greet(stream, target)).await;
+        let greeting = async { self.greet(self.secure(stream, address).await?, target).await };
+        let greeted = timeout(GREETING_TIMEOUT, greeting).await;
         let late = |_| DialProblem::NotGreeted("it took too long to answer".to_owned());
         let (stream, calls_max) = greeted.map_err(late).and_then(|greeted| greeted).map_err(failed)?;
         let budget = Budget::new(self.account.clone(), address.ip());
@@ -64,8 +66,7 @@ impl Dialler {
     }
 
     /// Greets the other side. Returns how many calls it allows at a time.
-    async fn greet(&self, stream: Box<dyn Stream>, target: &Target) -> Result<(Box<dyn Stream>, u32), DialProblem> {
-        let mut stream = self.secure(stream).await?;
+    async fn greet(&self, mut stream: Box<dyn Stream>, target: &Target) -> Result<(Box<dyn Stream>, u32), DialProblem> {
         let hello = Greeting::Hello { oldest: VERSION_OLDEST, newest: VERSION_NEWEST, identity: self.local.identity() };
         greet::write(&mut stream, &[PROTOCOL], &hello).await.map_err(GreetError::from)?;
         let mut answer = greet::read(&mut stream).await.inspect_err(|error| self.notice_refusal(error))?;
@@ -94,12 +95,18 @@ impl Dialler {
     }
 
     /// Does the TLS handshake, if TLS is to be used.
-    async fn secure(&self, stream: Box<dyn Stream>) -> Result<Box<dyn Stream>, DialProblem> {
+    async fn secure(&self, stream: Box<dyn Stream>, address: SocketAddr) -> Result<Box<dyn Stream>, DialProblem> {
         let tls = self.local.tls.current();
         if !tls.is_used() {
             return Ok(stream);
         }
-        let stream = request_tls(stream, SECURED).await?;
+        let stream = match request_tls(stream, SECURED).await {
+            // That server has yet to join.
+            Err(DialProblem::Denied(text)) if tls.is_open && text == NO_TLS => {
+                return Ok(connect(&self.local.host, &[address]).await?.0);
+            }
+            requested => requested?,
+        };
         let secured =
             tls.connect(stream, self.local.tls.issued(), self.remote.as_deref()).await.map_err(GreetError::from);
         Ok(secured.inspect_err(|error| self.notice_refusal(error))?)

@@ -64,4 +64,4 @@ pub use quota::Limits;
 pub use secret::SharedSecret;
 pub use server::Server;
 pub use stream::CallStream;
-pub use tls::{IsRevoked, Tls, TlsError, TlsSettings};
+pub use tls::{IsRevoked, Managed, Tls, TlsError, TlsSettings};

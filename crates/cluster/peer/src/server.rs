@@ -206,10 +206,11 @@ impl Inner {
     /// Answers a node's calls until its connection ends.
     async fn answer(
         &self,
-        Accepted { stream, peer, certificate, quota, permit: _permit }: Accepted,
+        Accepted { stream, peer, certificate, tls, quota, permit: _permit }: Accepted,
         mut stages: watch::Receiver<Stage>,
         mut identities: watch::Receiver<Identity>,
     ) -> Ended {
+        let remote = Some(peer.identity.datacenter.clone()).filter(|there| *there != identities.borrow().datacenter);
         let inbound = Inbound::new(self.local.clone(), self.handler.clone(), peer, quota);
         let mut driven = pin!(drive(stream, &inbound, &self.local.metrics));
         let reason = tokio::select! {
@@ -217,6 +218,7 @@ impl Inner {
             () = self.local.tls.revocation(certificate.as_ref()) => Err(Ended::Revoked),
             ended = &mut driven => Err(ended),
             () = reached(&mut stages, Stage::Closing) => Ok("the node is stopping"),
+            () = self.local.tls.outdated(&tls, remote.as_deref()) => Ok("the node has new certificates; try again"),
             // The caller reconnects, and both sides learn the current identities.
             () = changed(&mut identities) => Ok("the node has joined a cluster; try again"),
         };

@@ -13,8 +13,10 @@
 //! count only where a server checks a caller, and a caller that needs them is never accepted as a server.
 //!
 //! A node that has joined with a token has no such settings. The cluster [manages](Tls::manage) its certificate and its
-//! authorities, and may [revoke](Tls::revoke) those of others.
+//! authorities, and may [revoke](Tls::revoke) those of others. Each datacenter then has authorities of its own, which
+//! count only for its servers.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
@@ -31,6 +33,9 @@ use rustls::time_provider::TimeProvider;
 use rustls::{ClientConfig, ServerConfig};
 use tokio::sync::{Notify, watch};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+/// What a server without a certificate answers to a caller that asks for TLS.
+pub(crate) const NO_TLS: &str = "this server has no certificate and accepts only connections without TLS";
 
 /// How TLS is used between nodes. The default is plain connections only.
 #[derive(Debug, Default)]
@@ -50,6 +55,21 @@ pub struct TlsSettings {
     pub version_min: TlsVersion,
     /// The cipher suites of TLS 1.2; empty for all.
     pub cipher_suites: Vec<CipherSuite>,
+}
+
+/// What a node has from a cluster that it has joined with a token.
+#[derive(Debug, Default)]
+pub struct Managed {
+    /// `None` while the node is about to join.
+    pub own: Option<OwnCertificate>,
+    /// Who signs the certificates of this datacenter's nodes.
+    pub authorities: Roots,
+    /// The name that the certificates of its servers are valid for.
+    pub server_name: String,
+    /// Who signs the certificates of the servers of each other datacenter.
+    pub remote_authorities: BTreeMap<String, Vec<CertificateDer<'static>>>,
+    /// Whether some nodes have yet to join. Connections with those are plain.
+    pub is_open: bool,
 }
 
 /// Why the settings can't be used.
@@ -78,6 +98,8 @@ pub struct Tls {
     /// Notified when a server refuses this node's certificate.
     refusals: Notify,
     revoked: watch::Sender<IsRevoked>,
+    /// Signals that the cluster has closed, or that a different datacenter has new authorities.
+    trust_changes: watch::Sender<()>,
 }
 
 /// Whether the node with this certificate has lost its access.
@@ -95,6 +117,10 @@ pub(crate) struct Current {
     server_name: Option<ServerName<'static>>,
     /// Whether these come from the cluster, and not from the settings.
     is_managed: bool,
+    /// See [`Managed::is_open`].
+    pub(crate) is_open: bool,
+    /// See [`Managed::remote_authorities`].
+    remote_authorities: BTreeMap<String, Vec<CertificateDer<'static>>>,
 }
 
 /// A server's side of TLS.
@@ -113,7 +139,8 @@ impl Tls {
 
     fn sharing(current: Arc<RwLock<Arc<Current>>>, remote: Option<String>) -> Self {
         let revoked = watch::Sender::new(Box::new(|_: &CertificateDer<'_>| false) as IsRevoked);
-        Self { current, remote, issued: RwLock::default(), refusals: Notify::new(), revoked }
+        let trust_changes = watch::Sender::new(());
+        Self { current, remote, issued: RwLock::default(), refusals: Notify::new(), revoked, trust_changes }
     }
 
     /// Returns a handle to [connect](Self::connect) to a different datacenter's servers. It shares these settings,
@@ -131,10 +158,11 @@ impl Tls {
         }
     }
 
-    /// Requires TLS in both directions from now on, with what the cluster has issued. A node that is about to join has
-    /// no certificate yet. Versions and cipher suites stay.
-    pub fn manage(&self, own: Option<OwnCertificate>, authorities: Roots, server_name: String) -> Result<(), TlsError> {
-        let Parts { setup, clock, .. } = &self.current().parts;
+    /// Uses what the cluster has issued from now on. Versions and cipher suites stay.
+    pub fn manage(&self, managed: Managed) -> Result<(), TlsError> {
+        let Managed { own, authorities, server_name, remote_authorities, is_open } = managed;
+        let before = self.current();
+        let Parts { setup, clock, .. } = &before.parts;
         let issued = own.as_ref().map(OwnCertificate::resolver);
         let settings = TlsSettings {
             verify_incoming: own.is_some(),
@@ -145,10 +173,27 @@ impl Tls {
             version_min: setup.version_min,
             cipher_suites: setup.cipher_suites.clone(),
         };
-        let managed = Current { is_managed: true, ..Current::new(&clock.0, settings)? };
-        *self.current.write().or_abort() = Arc::new(managed);
+        let strict = Current::new(&clock.0, settings)?;
+        let is_required = strict.is_required && !is_open;
+        let has_new_trust = is_open != before.is_open || remote_authorities != before.remote_authorities;
+        let current = Current { is_managed: true, is_required, is_open, remote_authorities, ..strict };
+        *self.current.write().or_abort() = Arc::new(current);
         *self.issued.write().or_abort() = issued;
+        if has_new_trust {
+            self.trust_changes.send_replace(());
+        }
         Ok(())
+    }
+
+    /// Waits until a connection that began `then` must be replaced: the cluster has closed since, or the `remote`
+    /// datacenter has new authorities.
+    pub(crate) async fn outdated(&self, then: &Current, remote: Option<&str>) {
+        let has_changed = |now: &Current| match remote {
+            Some(name) => now.remote_authorities.get(name) != then.remote_authorities.get(name),
+            None => now.is_open != then.is_open,
+        };
+        // The sender is in `self`.
+        let _ = self.trust_changes.subscribe().wait_for(|()| has_changed(&self.current())).await;
     }
 
     /// Refuses these callers from now on, and ends their connections.
@@ -156,10 +201,14 @@ impl Tls {
         drop(self.revoked.send_replace(is_revoked));
     }
 
-    /// Waits until a caller's certificate is revoked; forever if it has none.
+    /// Waits until a caller's certificate is revoked. One that has none loses its access when the cluster closes.
     pub(crate) async fn revocation(&self, certificate: Option<&CertificateDer<'_>>) {
-        // The sender is in `self`.
-        let _ = self.revoked.subscribe().wait_for(|is_revoked| certificate.is_some_and(is_revoked)).await;
+        let is_closed = |now: Arc<Current>| now.is_managed && now.is_required;
+        // The senders are in `self`.
+        match certificate {
+            Some(certificate) => drop(self.revoked.subscribe().wait_for(|is_revoked| is_revoked(certificate)).await),
+            None => drop(self.trust_changes.subscribe().wait_for(|()| is_closed(self.current())).await),
+        }
     }
 
     pub(crate) fn is_revoked(&self, certificate: &CertificateDer<'_>) -> bool {
@@ -289,7 +338,24 @@ impl Current {
         });
         let trust = if server_name.is_some() { Trust::Verified } else { Trust::AnyName };
         let outgoing = is_outgoing.then(|| parts.client_config(own.as_ref(), trust(parts.roots.clone())));
-        Ok(Self { parts, incoming, is_required: verify_incoming, outgoing, server_name, is_managed: false })
+        Ok(Self {
+            parts,
+            incoming,
+            is_required: verify_incoming,
+            outgoing,
+            server_name,
+            is_managed: false,
+            is_open: false,
+            remote_authorities: BTreeMap::new(),
+        })
+    }
+
+    /// Who signs for this datacenter's servers, or for a `remote` one's.
+    fn authorities(&self, remote: Option<&str>) -> Arc<Roots> {
+        match remote.filter(|_| self.is_managed) {
+            Some(name) => Arc::new(self.remote_authorities.get(name).into_iter().flatten().cloned().collect()),
+            None => self.parts.roots.clone(),
+        }
     }
 
     /// Whether callers can use TLS.
@@ -322,6 +388,9 @@ impl Current {
         remote: Option<&str>,
     ) -> io::Result<Box<dyn Stream>> {
         let Some(mut config) = self.outgoing.clone() else { return Ok(stream) };
+        if self.is_managed && remote.is_some() {
+            config = self.parts.client_config(None, Trust::Verified(self.authorities(remote)));
+        }
         if let Some(issued) = issued {
             Arc::make_mut(&mut config).client_auth_cert_resolver = issued;
         }
@@ -343,9 +412,10 @@ impl Current {
     pub(crate) async fn accept(
         &self,
         stream: Box<dyn Stream>,
-        issuers: Vec<CertificateDer<'static>>,
+        mut issuers: Vec<CertificateDer<'static>>,
     ) -> io::Result<(Box<dyn Stream>, Vec<CertificateDer<'static>>)> {
         let Some(incoming) = &self.incoming else { return Ok((stream, Vec::new())) };
+        issuers.extend(self.remote_authorities.values().flatten().cloned());
         let config = match self.is_required && !issuers.is_empty() {
             true => self.parts.trusting(incoming, issuers),
             false => incoming.config.clone(),
@@ -372,21 +442,30 @@ impl Current {
         }
     }
 
+    /// Whether a caller's certificate may be a client agent's. The handshake accepts those of other datacenters too.
+    pub(crate) fn check_client(&self, chain: &[CertificateDer<'_>]) -> Result<(), String> {
+        if self.remote_authorities.is_empty() {
+            return Ok(());
+        }
+        self.require_configured_ca(chain).map_err(|_| "its certificate is from a different datacenter".to_owned())
+    }
+
     /// Whether a caller's certificate may be a server's, here or in a `remote` datacenter.
     /// Only the configured authorities count here.
     pub(crate) fn check_server(&self, chain: &[CertificateDer<'_>], remote: Option<&str>) -> Result<(), String> {
-        if !self.is_required {
+        if !self.is_required && chain.is_empty() {
             return Ok(());
         }
+        let roots = self.authorities(remote);
         let name = self.server_name(remote).map_err(|error| error.to_string())?;
         let (certificate, intermediates) = chain.split_first().ok_or("it has no certificate")?;
-        let verify =
-            |name| self.parts.roots.verify(certificate, intermediates, Purpose::Client, name, self.parts.clock.now());
+        let verify = |name| roots.verify(certificate, intermediates, Purpose::Client, name, self.parts.clock.now());
         match verify(name.as_ref()) {
             Ok(()) => Ok(()),
             Err(Refusal::WrongName { wanted, .. } | Refusal::CommonNameOnly(wanted)) if verify(None).is_ok() => {
                 Err(format!("its certificate is not valid for {wanted}, as a server's must be"))
             }
+            Err(_) if self.is_managed => Err("its certificate is not from the CA of its datacenter".to_owned()),
             Err(_) => Err("its certificate was issued to a client agent".to_owned()),
         }
     }

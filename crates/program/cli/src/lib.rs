@@ -20,7 +20,7 @@ use quorate_config::Sources;
 
 pub use self::agent::{Agent, HandedBack, Recovery};
 use self::command::Failure;
-pub use self::command::{MANAGEMENT_TOKEN_FILE, Place};
+pub use self::command::{MANAGEMENT_TOKEN_FILE, Place, while_open};
 use self::flags::{Command, Misuse};
 
 /// Runs the command in this process's arguments.

@@ -20,10 +20,15 @@ pub(super) fn applies(merged: &Merged) -> bool {
 }
 
 /// A file that can't be read counts, so that its node doesn't start unprotected.
-fn has_joined(data_directory: &str) -> bool {
+pub(super) fn has_joined(data_directory: &str) -> bool {
     let files = introduced::files(Path::new(data_directory));
     files.membership().exists()
         && Membership::load(&*Host::real().disk, &files).map_or(true, |kept| kept.is_some_and(|it| it.has_joined()))
+}
+
+/// Whether [`add_defaults`] has added this entry.
+pub(super) fn is_default(entry: &Entry) -> bool {
+    matches!(entry.origin, Origin::Named(name) if name == entry.key.path)
 }
 
 /// ACLs deny, and tokens don't cross the network in the clear: other machines get HTTPS in place of HTTP.
@@ -31,7 +36,11 @@ pub(super) fn add_defaults(merged: &mut Merged) {
     if !applies(merged) {
         return;
     }
-    let mut defaults = vec![("acl.enabled", Value::from(true)), ("acl.default_policy", "deny".into())];
+    let mut defaults = vec![
+        ("acl.enabled", Value::from(true)),
+        ("acl.default_policy", "deny".into()),
+        ("acl.enable_token_replication", true.into()),
+    ];
     let clients = merged.get("client_addr").and_then(|entry| entry.value.as_str()).unwrap_or_default();
     let is_remote = |word: &&str| word.parse::<IpAddr>().is_ok_and(|address| !address.is_loopback());
     let (remote, mut local): (Vec<_>, Vec<_>) = clients.split_whitespace().partition(is_remote);

@@ -10,9 +10,9 @@ use quorate_peer::Tls;
 use tracing::error;
 
 use super::cloud_join::{self, Port};
-use super::consul;
 use super::introducer::JwtIntroducer;
 use super::tokens::Tokens;
+use super::{consul, joining};
 use quorate_config::{Settings, introduced};
 
 /// How this server issues certificates, if it does.
@@ -68,6 +68,7 @@ pub(super) async fn enrol(
         fallback: None,
         credential: wanted.credential,
         files: introduced::files(directory),
+        in_use: joining::in_use(settings)?,
     };
     let enrolment = consul::extend_enrolment(enrolment, directory);
     let agent = Tokens::load(&settings.acl, host, directory)?.in_use.for_use(AgentToken::Agent);

@@ -9,7 +9,6 @@ use anyhow::Context as _;
 use quorate_base::Host;
 use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
-use quorate_gossip::keyring::Keyring;
 use quorate_gossip::pool::{Config as PoolConfig, RECONNECT_TIMEOUT_TAG};
 use quorate_node::{Cluster, ClusterConfig, Joining, KeepCluster, NotJoined, WanConfig};
 use quorate_peer::Tls;
@@ -107,12 +106,10 @@ fn keep_cluster(host: &Host, directory: &Path, id: NodeId) -> Arc<KeepCluster> {
 
 fn gossip(settings: &Settings, directory: &Path, metrics: &Registry) -> quorate_gossip::Settings {
     let gossip = &settings.gossip;
-    let issued = joining::membership(settings).map(|membership| membership.keyring());
     quorate_gossip::Settings {
         advertise: Some((settings.addresses.advertise, settings.addresses.gossip.port()).into()),
-        key: issued.as_ref().and_then(Keyring::primary).or(gossip.key.as_ref()).cloned(),
-        other_keys: issued.iter().flat_map(Keyring::keys).cloned().collect(),
-        manages_keys: issued.is_some(),
+        key: gossip.key.clone(),
+        managed_keys: joining::membership(settings).map(|membership| membership.keyring()),
         directory: matches!(settings.mode, Mode::Disk(_)).then(|| gossip_directory(directory)),
         keeps_keys: gossip.keeps_keys,
         options: gossip.options.clone(),

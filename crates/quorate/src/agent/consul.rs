@@ -23,7 +23,8 @@ use super::terms::proposal_bytes_max;
 pub(super) struct Consul {
     /// `None` unless the settings open the server port to Consul's protocol.
     port: Option<ConsulPort>,
-    migrations: Arc<dyn Migrations>,
+    /// `None` in a cluster that is joined with tokens, in which Consul has no part.
+    migrations: Option<Arc<dyn Migrations>>,
 }
 
 impl Consul {
@@ -35,6 +36,10 @@ impl Consul {
         calling: Host,
         listening: &Host,
     ) -> anyhow::Result<(Handle, Cluster, Self)> {
+        if settings.certificates.joiner().is_some() {
+            let (node, cluster) = quorate_node::start_cluster(config, cluster, Vec::new(), listening).await?;
+            return Ok((node, cluster, Self { port: None, migrations: None }));
+        }
         let allowed = &settings.cluster;
         let tls = cluster.tls.clone();
         let is_open = allowed.allows_consul_agents || allowed.allows_consul_datacenters;
@@ -57,11 +62,11 @@ impl Consul {
         };
         let Interop { node, cluster, migrations } =
             quorate_consul_interop::start(config, cluster, consul, Vec::new(), listening).await?;
-        Ok((node, cluster, Self { port, migrations }))
+        Ok((node, cluster, Self { port, migrations: Some(migrations) }))
     }
 
     pub(super) fn migrations(&self) -> Option<Arc<dyn Migrations>> {
-        Some(self.migrations.clone())
+        self.migrations.clone()
     }
 
     pub(super) fn reload(&self, settings: &Settings, tls: &Arc<Tls>) {

@@ -21,7 +21,8 @@ pub(super) fn of(settings: &Settings, node: &Handle, tls: &Tls) -> Exposure {
         has_remote_scripts: settings.checks.enable_scripts,
         has_remote_exec: settings.cluster.allows_remote_exec,
         gossip: gossip_rollout(settings, node),
-        tls: tls_rollout(settings, tls),
+        // The node knows best whether its cluster is still open.
+        tls: if settings.certificates.joiner().is_some() { Rollout::Enforced } else { tls_rollout(settings, tls) },
     }
 }
 

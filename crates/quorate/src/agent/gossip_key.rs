@@ -31,12 +31,17 @@ pub(super) fn kept(settings: &Settings) -> anyhow::Result<Option<Keyring>> {
 pub(super) fn check_not_lost(settings: &Settings) -> anyhow::Result<()> {
     let has_none =
         settings.openness == Openness::Inherited && settings.gossip.key.is_none() && kept(settings)?.is_none();
-    let before = directory(settings).filter(|_| has_none).map(|directory| recorded(&directory)).transpose()?;
     anyhow::ensure!(
-        before.flatten().is_none_or(|before| before == digest(None)),
+        !(has_none && was_configured(settings)?),
         "this agent had a gossip key and now has none, so any machine could join; set encrypt again, or add -insecure"
     );
     Ok(())
+}
+
+/// Whether a key was configured at the last start.
+pub(super) fn was_configured(settings: &Settings) -> anyhow::Result<bool> {
+    let before = directory(settings).map(|directory| recorded(&directory)).transpose()?;
+    Ok(before.flatten().is_some_and(|before| before != digest(None)))
 }
 
 /// Refuses a configured key that is new, and would not be used. Returns a warning if it may be new.

@@ -10,15 +10,22 @@ use quorate_ca::InitSecret;
 use quorate_cli::MANAGEMENT_TOKEN_FILE;
 use quorate_config::Settings;
 use quorate_config::settings::{Mode, Openness, remembers_members};
-use quorate_node::{Enrolment, Entry, Handle, Init, Joiner, Membership};
+use quorate_node::{Enrolment, Entry, Handle, InUse, Init, Joiner, Membership};
 
 use super::data_directory::{gossip_directory, has_log};
+use super::gossip_key;
+use super::identity::Identity;
 use super::recovery::Recovery;
 use crate::logging::Log;
 
 /// What the node has from its cluster, if that is joined with tokens. Call this after it has enrolled.
 pub(super) fn membership(settings: &Settings) -> Option<Membership> {
     settings.certificates.joiner().map(Joiner::membership)
+}
+
+/// The primary datacenter: the one that this server has learnt by joining, or else the configured one.
+pub(super) fn primary(settings: &Settings) -> Option<String> {
+    membership(settings).and_then(|it| it.primary().map(str::to_owned)).or_else(|| settings.federation.primary.clone())
 }
 
 /// Refuses a new agent that anybody could join, although nobody has said so.
@@ -39,23 +46,53 @@ pub(super) fn check_openness(settings: &Settings) -> anyhow::Result<()> {
 
 /// Refuses to take a data directory out of the cluster that it is in.
 pub(super) fn check_data(settings: &Settings) -> anyhow::Result<()> {
-    let (Some(joiner), Mode::Disk(directory)) = (settings.certificates.joiner(), &settings.mode) else { return Ok(()) };
+    let Some((joiner, directory)) = unjoined_server(settings)? else { return Ok(()) };
+    // The log is not read, because `validate` may run as root, and beside the agent.
+    let has_others = remembers_members(&*Host::real().disk, &gossip_directory(directory));
+    let has_lost_key = gossip_key::kept(settings)?.is_none() && gossip_key::was_configured(settings)?;
+    let directory = directory.display();
+    match joiner.entry() {
+        _ if !settings.cluster.is_server => {
+            anyhow::bail!("{directory} has the data of a server; use a token for servers, or move it aside")
+        }
+        Some(Entry::Init(_)) if has_others && has_lost_key => {
+            anyhow::bail!(
+                "the gossip key is not in {directory}; start once with encrypt and without disable_keyring_file"
+            )
+        }
+        Some(Entry::Init(Init { primary: None, .. })) | None => Ok(()),
+        Some(Entry::Join(_)) if has_others => Ok(()),
+        Some(_) => anyhow::bail!("{directory} has the data of a different cluster; to join this one, move it aside"),
+    }
+}
+
+/// The way in and the data directory of a node that has a log, and has yet to join or to make its cluster.
+fn unjoined_server(settings: &Settings) -> anyhow::Result<Option<(&Joiner, &Path)>> {
+    let (Some(joiner), Mode::Disk(directory)) = (settings.certificates.joiner(), &settings.mode) else {
+        return Ok(None);
+    };
     let host = Host::real();
     let files = quorate_config::introduced::files(directory);
     let kept = Membership::load(&*host.disk, &files).with_context(|| files.0.display().to_string())?;
-    if kept.is_some_and(|kept| kept.has_joined()) || !has_log(&host, directory)? {
-        return Ok(());
+    let has_joined = kept.is_some_and(|kept| kept.has_joined() && !(kept.is_founding() && kept.is_open()));
+    Ok((!has_joined && has_log(&host, directory)?).then_some((joiner, directory)))
+}
+
+/// The cluster with other nodes that this server belongs to, if it is about to be secured.
+pub(super) fn in_use(settings: &Settings) -> anyhow::Result<Option<InUse>> {
+    let Some((_, directory)) = unjoined_server(settings)? else { return Ok(None) };
+    let host = Host::real();
+    // If the log can't be read, the node's start says why.
+    let others = Recovery::new(directory).map(|recovery| recovery.plan.dropped).unwrap_or_default();
+    if others.is_empty() && !remembers_members(&*host.disk, &gossip_directory(directory)) {
+        return Ok(None);
     }
-    let has_others = remembers_members(&*host.disk, &gossip_directory(directory))
-        || Recovery::new(directory).is_ok_and(|recovery| !recovery.plan.dropped.is_empty());
-    let directory = directory.display();
-    match joiner.entry() {
-        Some(Entry::Init(_)) if !has_others => Ok(()),
-        Some(Entry::Init(_)) => {
-            anyhow::bail!("{directory} is of a cluster with other nodes, which -init would shut out")
-        }
-        _ => anyhow::bail!("{directory} has the data of a different cluster; to join this one, move it aside"),
-    }
+    Ok(Some(InUse {
+        id: Identity::cluster(&host, directory)?,
+        servers: others.into_iter().map(|(_, server)| server.address).collect(),
+        gossip_keys: gossip_key::kept(settings)?.unwrap_or_default(),
+        has_acls: settings.certificates.enrolment.as_ref().is_some_and(|enrolment| enrolment.has_own_acls),
+    }))
 }
 
 /// On the first server, makes the cluster. It is then ready for others to join.
@@ -66,6 +103,7 @@ pub(super) async fn found(
     directory: &Path,
     log: &Log,
 ) -> anyhow::Result<()> {
+    let admits_anonymous = enrolment.admits_anonymous();
     let Some(secret) = enrolment.found(node.identities()).await.map_err(anyhow::Error::msg)? else { return Ok(()) };
     let file = directory.join(MANAGEMENT_TOKEN_FILE);
     let text = secret.management_token().exposed + "\n";
@@ -73,24 +111,26 @@ pub(super) async fn found(
         .with_context(|| file.display().to_string())?;
     // Whoever has chosen the secret knows the tokens, and they should not be in a log then.
     if let Some(Entry::Init(init @ Init { secret: None, .. })) = enrolment.joiner().and_then(Joiner::entry) {
-        log.print(&instructions(settings, init, &secret, &file));
+        log.print(&instructions(settings, init, enrolment.other_servers(init), &secret, &file));
+        if enrolment.in_use.is_some() {
+            log.print(&format!("{}\n\n", quorate_cli::while_open(admits_anonymous)));
+        }
     }
     enrolment.founded().await.map_err(anyhow::Error::msg)
 }
 
-fn instructions(settings: &Settings, init: &Init, secret: &InitSecret, token_file: &Path) -> String {
+fn instructions(settings: &Settings, init: &Init, servers: u32, secret: &InitSecret, token_file: &Path) -> String {
     let addresses = &settings.addresses;
     let place = quorate_cli::Place {
         members: vec![SocketAddr::new(addresses.advertise, addresses.gossip.port()).to_string()],
         server_port: addresses.nodes.port(),
         datacenter: settings.datacenter.clone(),
     };
-    let [servers, clients] = [true, false].map(|is_server| place.agent_command(&secret.invitation(is_server)));
+    let [for_servers, for_clients] = [true, false].map(|is_server| place.agent_command(&secret.invitation(is_server)));
     let lifetime = quorate_base::duration::GoDuration::from_ms(init.token_lifetime.as_millis() as u64);
     format!(
         "\n==> The cluster is made. Its management token is in {}. These commands work for {lifetime}.\n\n    \
-         On {} more servers:\n        {servers}\n\n    On all other machines:\n        {clients}\n\n",
+         On {servers} more servers:\n        {for_servers}\n\n    On all other machines:\n        {for_clients}\n\n",
         token_file.display(),
-        init.servers - 1,
     )
 }

@@ -124,7 +124,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         claim(settings, adopted.as_ref(), &log)?;
     let Base { host, directory, metrics, .. } = &base;
 
-    let (node, cluster, consul) = start_node(settings, &base, &ports, node_tls.clone()).await?;
+    let (node, cluster, consul) = start_node(settings, &base, &ports, node_tls.clone(), enrolled.as_ref()).await?;
     if let Some(enrolled) = &enrolled {
         joining::found(settings, &enrolled.enrolment, &node, directory, &log).await?;
     }
@@ -306,7 +306,7 @@ async fn prepare(
     let enrolled = certificates::enrol(settings, &calling_host(settings, &host), &directory, tls.clone()).await?;
     let is_introduced = enrolled.as_ref().is_some_and(Enrolled::is_introduced);
     let mut configuration = if is_introduced { reload::read().map_err(anyhow::Error::msg)? } else { configuration };
-    if joining::membership(&configuration.settings).is_some_and(|membership| membership.is_founding()) {
+    if joining::membership(&configuration.settings).is_some_and(|it| it.is_founding() && !it.is_open()) {
         configuration.settings.cluster.servers_expected = 1;
     }
     Ok((configuration, tls, enrolled))
@@ -330,11 +330,13 @@ async fn start_node(
     base: &Base,
     ports: &ClusterPorts,
     tls: Arc<quorate_peer::Tls>,
+    enrolled: Option<&Enrolled>,
 ) -> anyhow::Result<(Handle, Cluster, Consul)> {
     let Base { host, directory, metrics, tokens, .. } = base;
     let has_log = data_directory::has_log(host, directory)?;
     let config = node_config(settings, base.id, raft_directory(directory), tokens.in_use.clone(), metrics.clone());
-    let config = Config { issuing: certificates::issuing(settings, host)?, ..config };
+    let starts_relaxed = enrolled.is_some_and(|enrolled| enrolled.enrolment.admits_anonymous());
+    let config = Config { issuing: certificates::issuing(settings, host)?, starts_relaxed, ..config };
     if let Some(consensus) = &config.consensus {
         peers_file::recover(host, directory, consensus)?;
     }

@@ -14,7 +14,7 @@ use quorate_node::{AclConfig, AgentTokens, Config, ConsensusConfig};
 use quorate_protocol::NodeId;
 use quorate_state::Autopilot;
 
-use super::{listening, open_files, registration};
+use super::{joining, listening, open_files, registration};
 use crate::BUILD;
 use quorate_config::Settings;
 use quorate_config::settings::{AutopilotSettings, Mode};
@@ -66,7 +66,7 @@ pub(super) fn node_config(
     Config {
         consensus: settings.cluster.is_server.then_some(consensus),
         datacenter: settings.datacenter.clone(),
-        primary_datacenter: settings.federation.primary.clone(),
+        primary_datacenter: joining::primary(settings),
         registration: registration::of_agent(settings, id),
         autopilot: autopilot(&settings.cluster.autopilot),
         tombstone_ttl_ms: settings.tombstone_ttl.as_millis() as u64,

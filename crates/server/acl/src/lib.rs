@@ -47,4 +47,4 @@ pub use mistake::Mistake;
 pub use parse::{Parsed, check, parse};
 pub use resource::{Access, Resource};
 pub use rules::Rules;
-pub use template::{Template, management_rules, read_only_rules, recovery_rules};
+pub use template::{Template, management_rules, open_rules, read_only_rules, recovery_rules};

@@ -88,23 +88,29 @@ impl Template {
 
 /// The rules of the built-in policy that allows everything.
 pub fn management_rules() -> String {
-    rules_for_everything("write")
+    rules_for_everything("write", &[Resource::Acl])
+}
+
+/// Rules for what anybody may do without ACLs.
+pub fn open_rules() -> String {
+    rules_for_everything("write", &[])
 }
 
 /// The rules of the built-in policy that allows reading everything.
 pub fn read_only_rules() -> String {
-    rules_for_everything("read")
+    rules_for_everything("read", &[Resource::Acl])
 }
 
-fn rules_for_everything(level: &str) -> String {
+/// The usual resources, after those in `first`.
+fn rules_for_everything(level: &str, first: &[Resource]) -> String {
     use Resource::*;
-    let all = [Acl, Agent, Event, Key, Keyring, Node, Operator, Mesh, Peering, Query, Service, Session];
+    let usual = [Agent, Event, Key, Keyring, Node, Operator, Mesh, Peering, Query, Service, Session];
     let everything = |resource: Resource| match resource {
         Service => format!("\nservice_prefix \"\" {{\n\tpolicy = \"{level}\"\n\tintentions = \"{level}\"\n}}"),
         named if named.has_names() => rule(&format!("{}_prefix \"\"", named.word()), level),
         other => rule(other.word(), level),
     };
-    all.map(everything).concat()
+    first.iter().copied().chain(usual).map(everything).collect()
 }
 
 /// The rules of an agent's recovery token: all of that agent, and seeing its members.

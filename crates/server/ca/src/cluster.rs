@@ -5,6 +5,7 @@ use quorate_protocol::Applicant;
 use quorate_state::Secret;
 use rustls::pki_types::CertificateDer;
 use uuid::Uuid;
+use x509_parser::extensions::GeneralName;
 
 use crate::agents::{Validity, sign_leaf};
 use crate::certificate::Certificate;
@@ -51,6 +52,17 @@ pub fn sign(
 pub fn node_of(certificate: &CertificateDer<'_>) -> Option<Uuid> {
     let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
     certificate.subject().iter_organizational_unit().nth(1)?.as_str().ok()?.parse().ok()
+}
+
+/// The name `server.DATACENTER.DOMAIN` in a certificate. The CA gives no such name to a client agent.
+pub fn server_name_of(certificate: &CertificateDer<'_>, domain: &str) -> Option<String> {
+    let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
+    let mut names = certificate.subject_alternative_name().ok()??.value.general_names.iter();
+    names.find_map(|name| {
+        let GeneralName::DNSName(name) = name else { return None };
+        let datacenter = name.strip_prefix("server.")?.strip_suffix(domain)?.strip_suffix('.')?;
+        (!datacenter.contains('.')).then(|| (*name).to_owned())
+    })
 }
 
 #[cfg(test)]

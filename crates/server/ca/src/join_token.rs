@@ -1,7 +1,7 @@
 //! The texts with which a cluster is made and joined.
 //!
 //! ```text
-//! join token    qjs_ or qjc_, for servers or client agents; in hex, a secret of 16 bytes and a pin of 20
+//! join token    qjs_, qjc_ or qjd_, for servers, client agents or a datacenter; in hex, a secret of 16 bytes and a pin of 20
 //! init secret   qinit_; the first CA's key as PKCS #8, in base64 for URLs
 //! ```
 //!
@@ -11,7 +11,7 @@ use std::str::FromStr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use quorate_state::Secret;
+use quorate_state::{JoinRole, Secret};
 use ring::digest::{SHA256, digest};
 use rustls::pki_types::CertificateDer;
 use uuid::Uuid;
@@ -21,8 +21,6 @@ use crate::error::Error;
 use crate::key::Key;
 use crate::text;
 
-const FOR_SERVERS: &str = "qjs_";
-const FOR_CLIENTS: &str = "qjc_";
 const INIT: &str = "qinit_";
 const SECRET_DIGITS: usize = 32;
 const PIN_DIGITS: usize = 40;
@@ -30,18 +28,47 @@ const PIN_DIGITS: usize = 40;
 /// A join token as a node is given it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Invitation {
-    /// Whether it is for servers, or else for client agents. The cluster goes by its own record.
-    pub is_for_servers: bool,
+    /// What it admits. The cluster goes by its own record.
+    pub kind: TokenKind,
     /// What the node shows to the cluster.
     pub secret: Secret,
     pin: String,
+}
+
+/// What a join token's text says that it admits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TokenKind {
+    /// Client agents.
+    Client,
+    /// Servers.
+    Server,
+    /// A new datacenter.
+    Datacenter,
+}
+
+impl TokenKind {
+    fn of(role: &JoinRole) -> Self {
+        match role {
+            JoinRole::Client => Self::Client,
+            JoinRole::Server => Self::Server,
+            JoinRole::Datacenter(_) => Self::Datacenter,
+        }
+    }
+
+    fn prefix(self) -> &'static str {
+        match self {
+            Self::Client => "qjc_",
+            Self::Server => "qjs_",
+            Self::Datacenter => "qjd_",
+        }
+    }
 }
 
 /// A text is not what it was given as. The message doesn't quote it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MalformedToken {
     /// It is no join token.
-    #[error("a join token has 76 characters and starts with qjs_ or qjc_; `quorate cluster token create` makes one")]
+    #[error("a join token has 76 characters and starts with qj; `quorate cluster token create` makes one")]
     JoinToken,
     /// It is no init secret.
     #[error("an init secret starts with qinit_ and must be complete; `quorate cluster secrets` makes one")]
@@ -50,12 +77,13 @@ pub enum MalformedToken {
 
 impl Invitation {
     /// A token for the cluster whose CA has this root, in PEM.
-    pub fn new(is_for_servers: bool, random: Uuid, root: &str) -> Result<Self, Error> {
-        Ok(Self::pinning(is_for_servers, random, &Certificate::read(root)?.public_key))
+    pub fn new(role: &JoinRole, random: Uuid, root: &str) -> Result<Self, Error> {
+        Ok(Self::pinning(role, random, &Certificate::read(root)?.public_key))
     }
 
-    fn pinning(is_for_servers: bool, random: Uuid, public_key: &[u8]) -> Self {
-        Self { is_for_servers, secret: Secret { exposed: random.simple().to_string() }, pin: pin(public_key) }
+    fn pinning(role: &JoinRole, random: Uuid, public_key: &[u8]) -> Self {
+        let secret = Secret { exposed: random.simple().to_string() };
+        Self { kind: TokenKind::of(role), secret, pin: pin(public_key) }
     }
 
     /// The token's id in the cluster.
@@ -70,8 +98,7 @@ impl Invitation {
 
     /// What an operator passes on.
     pub fn text(&self) -> Secret {
-        let role = if self.is_for_servers { FOR_SERVERS } else { FOR_CLIENTS };
-        Secret { exposed: format!("{role}{}{}", self.secret.exposed, self.pin) }
+        Secret { exposed: format!("{}{}{}", self.kind.prefix(), self.secret.exposed, self.pin) }
     }
 }
 
@@ -79,14 +106,15 @@ impl FromStr for Invitation {
     type Err = MalformedToken;
 
     fn from_str(text: &str) -> Result<Self, MalformedToken> {
-        let is_for_servers = text.starts_with(FOR_SERVERS);
-        let digits = text.strip_prefix(FOR_SERVERS).or(text.strip_prefix(FOR_CLIENTS)).unwrap_or_default();
+        let kinds = [TokenKind::Client, TokenKind::Server, TokenKind::Datacenter];
+        let found = kinds.into_iter().find_map(|kind| Some((kind, text.strip_prefix(kind.prefix())?)));
+        let (kind, digits) = found.ok_or(MalformedToken::JoinToken)?;
         if digits.len() != SECRET_DIGITS + PIN_DIGITS || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return Err(MalformedToken::JoinToken);
         }
         let digits = digits.to_ascii_lowercase();
         let (secret, pin) = digits.split_at(SECRET_DIGITS);
-        Ok(Self { is_for_servers, secret: secret.into(), pin: pin.to_owned() })
+        Ok(Self { kind, secret: secret.into(), pin: pin.to_owned() })
     }
 }
 
@@ -122,7 +150,7 @@ impl InitSecret {
     /// The first join token for servers, or for client agents.
     pub fn invitation(&self, is_for_servers: bool) -> Invitation {
         let purpose = if is_for_servers { "servers" } else { "clients" };
-        Invitation::pinning(is_for_servers, self.derive(purpose), &self.public_key)
+        Invitation::pinning(&JoinRole::of_node(is_for_servers), self.derive(purpose), &self.public_key)
     }
 
     /// The secret of the first management token.

@@ -33,7 +33,7 @@ mod text;
 
 pub use self::certificate::Certificate;
 pub use self::error::Error;
-pub use self::join_token::{InitSecret, Invitation, MalformedToken};
+pub use self::join_token::{InitSecret, Invitation, MalformedToken, TokenKind};
 pub use self::key::{Key, KeyKind};
 pub use self::request::SigningRequest;
 pub use self::requested::Requested;

@@ -48,7 +48,8 @@ pub mod validate;
 
 pub use caller::Caller;
 pub use certificates::{
-    Applicant, Application, CertificateNames, ClusterAccess, ClusterOverview, Founding, Grant, LocalKey, NewJoinToken,
+    Applicant, Application, CertificateNames, ClusterAccess, ClusterOverview, DatacenterApplication, DatacenterReport,
+    Founding, Grant, LocalKey, NewJoinToken,
 };
 pub use config::{Configured, Revert, Site};
 pub use doctor::DoctorReply;

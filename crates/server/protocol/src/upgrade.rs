@@ -29,6 +29,7 @@ const NEEDED_FOR: [&str; FORMAT_NEWEST as usize - 1] = [
     "some of the times in the web UI of client agents",
     "nothing: dry runs work as soon as all servers read it",
     "joining with tokens",
+    "joining of datacenters with tokens, securing a cluster that is in use",
 ];
 
 /// The newest format up to this one that is worth activating. Those of the change feed and the doctor only add

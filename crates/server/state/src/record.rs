@@ -92,10 +92,13 @@ pub type Format = u8;
 pub const FORMAT_FIRST: Format = 1;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 19;
+pub const FORMAT_NEWEST: Format = 20;
 
 /// The first format in which nodes join with tokens.
 pub const FORMAT_OF_JOINING: Format = 19;
+
+/// The first format in which datacenters join with tokens, and so do the nodes of a cluster that is in use.
+pub const FORMAT_OF_JOINING_LATER: Format = 20;
 
 /// The first format whose commands have [premises](crate::Premise).
 pub const FORMAT_OF_PREMISES: Format = 19;

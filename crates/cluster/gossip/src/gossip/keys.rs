@@ -21,7 +21,7 @@ use crate::wire::serf::{KeyAnswer, Question};
 pub(super) struct Keys {
     current: Mutex<Arc<Keyring>>,
     directory: Option<PathBuf>,
-    /// See [`Settings::manages_keys`].
+    /// See [`Settings::managed_keys`].
     is_managed: bool,
     /// Changes happen one after the other.
     turn: Turn<()>,
@@ -30,13 +30,13 @@ pub(super) struct Keys {
 impl Keys {
     /// Loads the keys that were kept. If there are none, it starts with those in the settings.
     pub(super) fn load(host: &Host, settings: &Settings) -> Result<Self, StartError> {
-        let is_managed = settings.manages_keys;
+        let is_managed = settings.managed_keys.is_some();
         let directory = settings.directory.clone().filter(|_| settings.keeps_keys && !is_managed);
         let first = Keyring::of(settings.key.iter().flat_map(|key| [key].into_iter().chain(&settings.other_keys)));
         let keyring = match &directory {
             Some(directory) => load_or_create(host, directory, first)
                 .map_err(|error| StartError::Keys { file: directory.join(FILE), error })?,
-            None => first,
+            None => settings.managed_keys.clone().unwrap_or(first),
         };
         Ok(Self { current: Mutex::new(Arc::new(keyring)), directory, is_managed, turn: Turn::default() })
     }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use quorate_base::metrics::Registry;
 
-use crate::keyring::Key;
+use crate::keyring::{Key, Keyring};
 use crate::pool::Config;
 use crate::swim::InvalidConfig;
 use crate::wire::Options;
@@ -31,9 +31,9 @@ pub struct Settings {
     pub directory: Option<PathBuf>,
     /// Whether the keys are kept there, too. If not, `key` is used at each start.
     pub keeps_keys: bool,
-    /// Whether the owner [replaces the keys](crate::Gossip::replace_keys) by a different way. Other members can then neither
-    /// list nor change them.
-    pub manages_keys: bool,
+    /// The first keys of an owner that [replaces them](crate::Gossip::replace_keys) by a different way. They take the place
+    /// of all others, and other members can neither list nor change them.
+    pub managed_keys: Option<Keyring>,
     /// Message framing options, which all members must agree on.
     pub options: Options,
     /// How it watches the others, and how long it remembers them.
@@ -54,7 +54,7 @@ impl Settings {
             other_keys: Vec::new(),
             directory: None,
             keeps_keys: true,
-            manages_keys: false,
+            managed_keys: None,
             options: Options::default(),
             config: Config::default(),
             metrics: Registry::default(),

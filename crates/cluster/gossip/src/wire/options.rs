@@ -2,7 +2,7 @@
 
 use super::fields::Malformed;
 use super::kind;
-use crate::keyring::{Key, Keyring};
+use crate::keyring::{Key, Keyring, Plaintext};
 
 /// How messages are wrapped.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,11 +27,11 @@ impl Default for Options {
 impl Options {
     /// The key for what is sent, or `None` if it is not encrypted.
     pub(super) fn key_for_sending<'k>(&self, keyring: &'k Keyring) -> Option<&'k Key> {
-        keyring.primary().filter(|_| self.verify_outgoing)
+        keyring.primary().filter(|_| self.verify_outgoing && keyring.plaintext() < Plaintext::Sent)
     }
 
-    pub(super) fn accepts_plain(&self, keyring: &Keyring) -> bool {
-        keyring.is_empty() || !self.verify_incoming
+    pub(crate) fn accepts_plain(&self, keyring: &Keyring) -> bool {
+        keyring.is_empty() || !self.verify_incoming || keyring.plaintext() > Plaintext::Refused
     }
 }
 

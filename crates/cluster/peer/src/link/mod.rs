@@ -136,6 +136,7 @@ impl Link {
             let target = self.state.borrow().target.clone();
             // Subscribe before the greeting, which carries the current identity.
             let mut identities = local.identities();
+            let tls = local.tls.current();
             let dialled = tokio::select! {
                 // Boxed, because otherwise an open connection would keep the memory of the TLS handshake.
                 dialled = Box::pin(self.dialler.dial(&target)) => dialled,
@@ -150,6 +151,10 @@ impl Link {
                         biased;
                         () = changed(&mut identities) => {
                             // The next connection carries the new identity.
+                            connection.close();
+                            true
+                        }
+                        () = local.tls.outdated(&tls, self.dialler.remote.as_deref()) => {
                             connection.close();
                             true
                         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
 use quorate_protocol::calls;
-use quorate_state::{JoinToken, Rotation, parse_id};
+use quorate_state::{JoinRole, JoinToken, Rotation, parse_id};
 use serde::Serialize;
 
 use crate::call::Call;
@@ -27,7 +27,9 @@ pub(super) struct ClusterView {
     join_tokens: Vec<TokenView>,
     /// Whether keys are being replaced. Until that ends, the old ones work too.
     rotating: bool,
-    /// The live nodes that the rotation waits for.
+    /// Whether the cluster is being secured, and still admits nodes that have not joined.
+    open: bool,
+    /// The live nodes that the rotation waits for. While the cluster is open, also the members that have yet to join.
     behind: Vec<String>,
 }
 
@@ -52,8 +54,10 @@ struct TokenView {
     /// What revokes it.
     #[serde(rename = "ID")]
     id: String,
-    /// Whether it is for servers, or else for client agents.
+    /// Whether it is for servers.
     server: bool,
+    /// The datacenter that it admits; empty if it is for nodes.
+    new_datacenter: String,
     /// When it ends.
     expires_at: String,
     /// How many more nodes may use it; `null` for any number.
@@ -69,7 +73,7 @@ pub(super) struct NewTokenView {
     listed: TokenView,
     /// The value for `join_token`. It is never shown again.
     token: String,
-    /// The value for `retry_join`.
+    /// The value for `retry_join`, or for a new datacenter's `retry_join_wan`.
     members: Vec<String>,
     /// The value for `ports.server`.
     server_port: u32,
@@ -80,7 +84,8 @@ pub(super) struct NewTokenView {
 fn token_view(token: &JoinToken) -> TokenView {
     TokenView {
         id: token.id.to_string(),
-        server: token.is_for_servers,
+        server: token.role == JoinRole::Server,
+        new_datacenter: if let JoinRole::Datacenter(name) = &token.role { name.clone() } else { String::new() },
         expires_at: date::json_text(token.expires_ms),
         uses_left: token.uses_left,
     }
@@ -97,12 +102,17 @@ pub(super) async fn overview(call: Call) -> Result<Outcome, Refused> {
         nodes: nodes.collect(),
         join_tokens: overview.roster.tokens.iter().map(token_view).collect(),
         rotating: overview.rotation != Rotation::Complete,
+        open: overview.rotation.is_open(),
         behind: overview.behind,
     })))
 }
 
 pub(super) async fn create_token(call: Call) -> Result<Outcome, Refused> {
-    let is_for_servers = call.parameters.has("server");
+    let role = match (call.parameters.has("server"), call.parameters.has("new-datacenter")) {
+        (true, true) => return Err(Refused::bad_request("A token is either for servers or for a new datacenter")),
+        (false, true) => JoinRole::Datacenter(call.parameters.first("new-datacenter").to_ascii_lowercase()),
+        (is_server, false) => JoinRole::of_node(is_server),
+    };
     let lifetime = match call.parameters.has("ttl") {
         true => GoDuration::parse(&call.parameters.first("ttl")).ok().filter(|it| it.0 > 0).map(GoDuration::to_std),
         false => Some(LIFETIME_DEFAULT),
@@ -111,11 +121,14 @@ pub(super) async fn create_token(call: Call) -> Result<Outcome, Refused> {
     let lifetime = lifetime.ok_or_else(|| Refused::bad_request("The ttl must be a duration from 1s to 8760h"))?;
     let uses = match call.number::<u32>("uses")? {
         Some(0) => return Err(Refused::bad_request("A join token needs at least one use")),
+        Some(2..) if matches!(role, JoinRole::Datacenter(_)) => {
+            return Err(Refused::bad_request("A token for a datacenter has one use"));
+        }
         // A server can read everything.
-        uses => uses.or(is_for_servers.then_some(1)),
+        uses => uses.or((role != JoinRole::Client).then_some(1)),
     };
-    let new = call.ask(calls::create_join_token(is_for_servers, lifetime, uses)).await?;
-    tracing::info!(id = %new.token.id, is_for_servers, client = %ClientAddress(call.peer), "join token created over HTTP");
+    let new = call.ask(calls::create_join_token(role, lifetime, uses)).await?;
+    tracing::info!(id = %new.token.id, admits = %new.token.role, client = %ClientAddress(call.peer), "join token created over HTTP");
     Ok(Outcome::Ready(call.json(&NewTokenView {
         listed: token_view(&new.token),
         token: new.text.exposed,

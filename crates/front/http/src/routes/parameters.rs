@@ -183,6 +183,7 @@ pub(super) const TRANSFER: &[Parameter] = &[text("id", "The id of the next leade
 pub(super) const WRITE_AUTOPILOT: &[Parameter] = &[number("cas", "Writes only if this is their `ModifyIndex`.")];
 pub(super) const JOIN_TOKEN: &[Parameter] = &[
     flag("server", "Makes a token for servers, instead of client agents."),
+    text("new-datacenter", "Makes a token with which the datacenter of this name joins the primary."),
     Parameter::new("ttl", Kind::Duration, "How long it lasts; `1h` by default, and a year at most."),
     number("uses", "How many nodes may use it; by default one server, or any number of client agents."),
 ];

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use quorate_api::client::{Client, Query};
 use quorate_ca::InitSecret;
+use quorate_node::OPEN_POLICY;
 use serde::Deserialize;
 
 pub use self::tokens::Place;
@@ -29,6 +30,7 @@ struct Overview {
     nodes: Vec<Node>,
     join_tokens: Vec<tokens::Listed>,
     rotating: bool,
+    open: bool,
     behind: Vec<String>,
 }
 
@@ -48,7 +50,7 @@ pub(super) async fn run(command: ClusterCommand, agent: &dyn Agent) -> Result<()
         ClusterCommand::Remove(flags) => remove(flags).await,
         ClusterCommand::Rotate(flags) => rotate(&flags).await,
         ClusterCommand::Secrets => secrets(),
-        ClusterCommand::Status(flags) => print_block(describe(&overview(&connect(&flags).await?).await?)),
+        ClusterCommand::Status(flags) => status(&connect(&flags).await?).await,
         ClusterCommand::Token(JoinTokenCommand::Create(flags)) => tokens::create(&flags).await,
         ClusterCommand::Token(JoinTokenCommand::Revoke(flags)) => tokens::revoke(flags).await,
     }
@@ -76,30 +78,56 @@ fn role(is_server: bool) -> String {
     if is_server { "server" } else { "client" }.to_owned()
 }
 
-fn describe(Overview { nodes, join_tokens, rotating, behind }: &Overview) -> String {
+async fn status(client: &Client) -> Result<(), Failure> {
+    let overview = overview(client).await?;
+    let Overview { nodes, join_tokens, rotating, .. } = &overview;
     let rows = nodes.iter().map(|node| vec![node.name.clone(), role(node.server), node.joined_at.clone()]);
     let mut parts = vec![table(&["Node", "Role", "Joined"], rows)];
     if !join_tokens.is_empty() {
         parts.push(table(&["JoinToken", "Role", "Expires", "UsesLeft"], join_tokens.iter().map(tokens::Listed::row)));
     }
-    parts.extend(rotating.then(|| waiting_for(behind)));
-    parts.join("\n\n")
+    parts.extend(rotating.then(|| waiting_for(&overview)));
+    parts.extend(has_open_policy(client).await.then(anonymous_access));
+    print_block(parts.join("\n\n"))
 }
 
-fn waiting_for(behind: &[String]) -> String {
-    const NAMED_MAX: usize = 5;
+fn waiting_for(Overview { open, behind, .. }: &Overview) -> String {
+    const NAMED_MAX: usize = 10;
+    let state =
+        if *open { "The cluster is open until all its members have joined." } else { "The keys are being replaced." };
     match behind.len() {
-        0 => "The keys are being replaced.".to_owned(),
-        count => {
-            format!("The keys are being replaced. Waiting for {count} nodes: {:?}", &behind[..count.min(NAMED_MAX)])
-        }
+        0 => state.to_owned(),
+        count => format!("{state} Waiting for {count} nodes: {:?}", &behind[..count.min(NAMED_MAX)]),
     }
+}
+
+/// Without the permission to read policies, nothing is known.
+async fn has_open_policy(client: &Client) -> bool {
+    let path = format!("/v1/acl/policy/name/{OPEN_POLICY}");
+    get::<serde::de::IgnoredAny>(client, &path, &[], &Query::default(), "").await.is_ok()
+}
+
+fn anonymous_access() -> String {
+    format!(
+        "Programs without a token may still do everything but manage ACLs. When all have one, end that with\n  \
+         quorate acl policy delete -name={OPEN_POLICY}"
+    )
+}
+
+/// What an operator must know who has begun to secure a cluster that is in use.
+pub fn while_open(admits_anonymous: bool) -> String {
+    const OPEN: &str =
+        "The cluster stays open until all its members have joined; `quorate cluster status` lists the missing ones.";
+    if admits_anonymous { format!("{OPEN}\n{}", anonymous_access()) } else { OPEN.to_owned() }
 }
 
 async fn remove(flags: BareFlags) -> Result<(), Failure> {
     let node = argument(flags.arguments, "the name of the node")?;
     let client = connect(&flags.http).await?;
     delete(&client, &format!("node/{node}"), "Error removing the node").await?;
+    if overview(&client).await?.open {
+        return print(format!("Removed {node}. It is shut out once the other members have joined."));
+    }
     print(format!("Removed {node}: its certificate, its ACL token and the join token that it used no longer work."))?;
     until_rotated(&client).await?;
     print("The keys that it knew are replaced.")
@@ -125,7 +153,7 @@ async fn until_rotated(client: &Client) -> Result<(), Failure> {
         }
         polls += 1;
         if polls % POLLS_PER_NOTE == 0 {
-            note(waiting_for(&overview.behind));
+            note(waiting_for(&overview));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

@@ -56,7 +56,7 @@ mod validate;
 mod version;
 mod watch;
 
-pub use self::cluster::Place;
+pub use self::cluster::{Place, while_open};
 pub use self::connect::MANAGEMENT_TOKEN_FILE;
 pub(crate) use self::demo::end_with_demo;
 pub(crate) use self::output::{Failure, print_block};

@@ -8,11 +8,12 @@ use quorate_base::duration::GoDuration;
 use super::{BareFlags, HttpFlags, go_bool, go_duration, go_port, go_uint};
 
 const INIT_HELP: &str = "For a machine with Quorate's systemd unit. It adds a file to the configuration, starts the agent, and prints\n\
-    the commands for the other machines. Without systemd, run quorate agent -server -init.\n\n\
+    the commands for the other machines. On a server of an open cluster, it secures that cluster. Without\n\
+    systemd, run quorate agent -server -init.\n\n\
     Example: sudo quorate cluster init";
 
-const JOIN_HELP: &str = "For a machine with Quorate's systemd unit. The token decides whether it becomes a server or a client\n\
-    agent. Without systemd, run quorate agent -retry-join=ADDRESS -join-token=TOKEN.\n\n\
+const JOIN_HELP: &str = "For a machine with Quorate's systemd unit. The token decides whether it becomes a server, a client agent,\n\
+    or the first server of a new datacenter. Without systemd, run quorate agent -retry-join=ADDRESS -join-token=TOKEN.\n\n\
     Example: sudo quorate cluster join -join-token=$TOKEN 10.0.0.1";
 
 const APP_TOKEN_HELP: &str = "The token may register the service NAME and its sidecar, discover all services, use sessions, and write\n\
@@ -107,6 +108,9 @@ pub(crate) struct ClusterJoinFlags {
 
 #[derive(Debug, Args)]
 pub(crate) struct JoinTokenFlags {
+    /// Make a token for the first server of a new datacenter with this name.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) new_datacenter: Option<String>,
     /// Print only the token.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) quiet: Option<bool>,

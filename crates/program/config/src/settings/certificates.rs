@@ -72,6 +72,8 @@ pub struct EnrolmentSettings {
     pub clouds: Vec<Query>,
     /// Whether it uses an agent token that comes from the servers. One in its own configuration takes precedence.
     pub takes_token: bool,
+    /// Whether the configuration itself turns ACLs on, and not only the joining.
+    pub has_own_acls: bool,
 }
 
 /// Which intro tokens a server accepts, and what it hands out for them.
@@ -155,7 +157,14 @@ impl Resolver<'_> {
         let own_token = self.entry(introduced::TOKEN).filter(|entry| !introduced::is_source(self.merged, entry));
         let clouds =
             if key == ASKS_WITH_TOKEN { cluster.clouds.clone() } else { self.clouds("auto_config.server_addresses") };
-        EnrolmentSettings { credential, names, servers, clouds, takes_token: own_token.is_none() }
+        EnrolmentSettings {
+            credential,
+            names,
+            servers,
+            clouds,
+            takes_token: own_token.is_none(),
+            has_own_acls: self.has_own_acls(),
+        }
     }
 
     pub(super) fn ips(&self, path: &str) -> Vec<IpAddr> {
@@ -166,14 +175,18 @@ impl Resolver<'_> {
     /// As in Consul, servers are expected on the machines that this agent joins, at the port that it has for servers.
     /// `asker` is the key that can't work without any.
     pub(super) fn servers_to_join(&self, cluster: &ClusterSettings, asker: Option<&str>) -> Vec<String> {
-        let port = self.port("ports.server", 8300).unwrap_or_default();
-        let members = cluster.start_join.iter().chain(&cluster.retry_join);
-        let hosts = members.filter_map(|member| network::member_host_and_port(member, port));
-        let servers: Vec<String> = hosts.map(|(host, _)| address((host, port))).collect();
+        let servers = self.server_ports(&[&cluster.start_join[..], &cluster.retry_join].concat());
         if let Some(asker) = asker.filter(|_| servers.is_empty() && cluster.clouds.is_empty() && self.is_clean()) {
             self.report(asker, "it needs servers to ask: retry_join");
         }
         servers
+    }
+
+    /// The server ports on the machines of these members of a pool.
+    pub(super) fn server_ports(&self, members: &[String]) -> Vec<String> {
+        let port = self.port("ports.server", 8300).unwrap_or_default();
+        let hosts = members.iter().filter_map(|member| network::member_host_and_port(member, port));
+        hosts.map(|(host, _)| address((host, port))).collect()
     }
 
     fn server_addresses(&self, port: u16) -> Vec<String> {

@@ -1,6 +1,6 @@
 //! Traffic between nodes that is not encrypted and verified.
 //!
-//! Turning that on in one go cuts off every agent that is not done yet. So a remedy has three steps, and says which one
+//! Turning that on by hand in one go cuts off every agent that is not done yet. So a remedy has three steps, and says which one
 //! the examined agents have to take next.
 
 use crate::code::Code;
@@ -8,6 +8,10 @@ use crate::evidence::{Evidence, Node};
 use crate::finding::Finding;
 use crate::report::{Exposure, Rollout};
 use crate::text::names;
+
+const JOINING: &str = "Run `quorate cluster init` on one server, and the command that it prints on each other machine; \
+    `quorate cluster status` lists those that are missing. A federation, or a cluster with a CA of your own, is secured by \
+    hand. ";
 
 const GOSSIP_STEPS: &str = "1: Set the same `encrypt` key everywhere (`quorate keygen` makes one), with \
     `encrypt_verify_incoming = false` and `encrypt_verify_outgoing = false`, and restart. 2: Remove \
@@ -53,8 +57,9 @@ fn unfinished<'a>(
         0 => String::new(),
         _ => format!(", but only once the agents that were not examined have finished step {done}, too"),
     };
+    let shortcut = if done == 0 { JOINING } else { "" };
     let remedy = format!(
-        "Go one agent at a time, and finish each step on all servers and client agents, in all datacenters, before you \
+        "{shortcut}Go one agent at a time, and finish each step on all servers and client agents, in all datacenters, before you \
          start the next. Otherwise they lose contact. {steps} Next is step {} on {}{condition}.",
         done + 1,
         names(&next)

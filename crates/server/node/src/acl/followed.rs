@@ -22,6 +22,8 @@ const WORDS: [&str; 3] = ["off", "allow", "deny"];
 const OFF: u8 = 0;
 const ALLOW: u8 = 1;
 const DENY: u8 = 2;
+/// Not a policy of the servers: see [`Acl::relax`].
+const RELAXED: u8 = 3;
 
 /// The pause after a server was asked, which may not have answered.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -29,7 +31,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// How this node enforces ACLs.
 pub(super) struct Followed {
     /// For each policy of the servers.
-    configs: [Option<AclConfig>; 3],
+    configs: [Option<AclConfig>; 4],
     policy: AtomicU8,
     changes: watch::Sender<()>,
 }
@@ -38,7 +40,9 @@ impl Followed {
     pub(super) fn new(own: Option<AclConfig>) -> Self {
         let on = own.clone().unwrap_or_default();
         let denying = AclConfig { default_policy: DefaultPolicy::Deny, ..on.clone() };
-        Self { configs: [own, Some(on), Some(denying)], policy: AtomicU8::new(OFF), changes: watch::Sender::new(()) }
+        let allowing = AclConfig { default_policy: DefaultPolicy::Allow, ..on.clone() };
+        let configs = [own, Some(on), Some(denying), Some(allowing)];
+        Self { configs, policy: AtomicU8::new(OFF), changes: watch::Sender::new(()) }
     }
 
     pub(super) fn get(&self) -> Option<&AclConfig> {
@@ -51,6 +55,17 @@ impl Followed {
 }
 
 impl Acl {
+    /// Has a server allow by default. It secures a cluster that is in use, whose anonymous token has no policy yet.
+    pub(crate) fn relax(&self) {
+        self.config.policy.store(RELAXED, Ordering::Relaxed);
+    }
+
+    /// Has a server follow its own configuration again.
+    pub(crate) fn enforce(&self) {
+        self.config.policy.store(OFF, Ordering::Relaxed);
+        self.cache.forget_all();
+    }
+
     /// On a client agent, notes what a server's answer says about its policy.
     pub(super) fn follow(&self, reply: &Result<Holder, Refusal>) {
         match reply {

@@ -16,7 +16,6 @@ use super::Acl;
 use super::cache::{Resolved, Source};
 use super::config::{AclConfig, DownPolicy};
 use super::resolve::SHORT_RULES_BYTES_MAX;
-use super::tokens::AgentToken;
 use crate::routing::LeaderWait;
 use crate::routing::link::{Link, Resolution};
 
@@ -61,8 +60,13 @@ impl Acl {
 
     /// The caller as other datacenters may see it. A secret that means nothing there never leaves this one.
     pub(crate) fn for_remote(&self, caller: Caller) -> Caller {
-        let is_local = self.store.published().token_by_secret(&caller.digest()).is_some_and(|token| token.is_local);
-        if is_local || self.is_recovery_token(&caller) { Caller::anonymous() } else { caller }
+        let state = self.store.published();
+        let Some(local) = state.token_by_secret(&caller.digest()).filter(|token| token.is_local) else {
+            return if self.is_recovery_token(&caller) { Caller::anonymous() } else { caller };
+        };
+        // A node that has joined with a token answers DNS for all datacenters.
+        let access = state.roster().filter(|roster| roster.is_of_node(local)).and_then(|it| it.federation.as_ref());
+        access.map_or_else(Caller::anonymous, |access| Caller::with_token(&access.dns_token.exposed))
     }
 
     /// Forgets all that the primary has said.
@@ -205,7 +209,7 @@ impl Acl {
 
     pub(super) async fn send_resolve(&self, link: &Link, caller: &Caller) -> Result<Resolution, Refusal> {
         if link.is_adapted() {
-            let replication = self.for_remote(self.tokens.get(AgentToken::Replication));
+            let replication = self.for_remote(self.tokens.replication());
             return link.adapter()?.resolve(link, &self.store, caller, replication).await;
         }
         // A primary that has just handed over still has the tokens, so this names it.
@@ -230,7 +234,7 @@ impl Acl {
         if !self.store.published().has_read_only_acls() || self.store.published().lineage(&Feed::Acls) == lineage {
             return Ok(());
         }
-        let proof = self.for_remote(self.tokens.get(AgentToken::Replication));
+        let proof = self.for_remote(self.tokens.replication());
         if proof.token().is_some() && self.send_resolve(link, &proof).await.is_ok() {
             Ok(())
         } else {

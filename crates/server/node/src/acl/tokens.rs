@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use quorate_protocol::Caller;
+use quorate_state::Secret;
 use tokio::sync::watch;
 
 /// What an agent uses a token for.
@@ -43,6 +44,8 @@ pub struct AgentTokens {
     callers: ArcSwap<[Caller; AgentToken::ALL.len()]>,
     /// The token that a node has got by joining its cluster.
     issued: ArcSwap<Caller>,
+    /// The replication token that a datacenter has got by joining its primary.
+    issued_for_replication: ArcSwap<Caller>,
     changes: watch::Sender<()>,
 }
 
@@ -61,10 +64,24 @@ impl AgentTokens {
         self.get(purpose).or_else(issued).or_else(|| self.get(AgentToken::Default))
     }
 
+    /// The token for replication. The default one never stands in for it.
+    pub(crate) fn replication(&self) -> Caller {
+        self.get(AgentToken::Replication).or_else(|| Caller::clone(&self.issued_for_replication.load()))
+    }
+
     /// Sets the token that the node has got by joining its cluster.
     pub fn set_issued(&self, secret: &str) {
+        self.replace(&self.issued, secret);
+    }
+
+    /// Sets the replication token that the datacenter has got by joining its primary.
+    pub(crate) fn set_issued_for_replication(&self, secret: &Secret) {
+        self.replace(&self.issued_for_replication, &secret.exposed);
+    }
+
+    fn replace(&self, token: &ArcSwap<Caller>, secret: &str) {
         let caller = Caller::with_token(secret);
-        if *self.issued.swap(Arc::new(caller.clone())) != caller {
+        if *token.swap(Arc::new(caller.clone())) != caller {
             self.changes.send_replace(());
         }
     }

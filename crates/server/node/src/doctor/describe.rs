@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use futures_util::future::{OptionFuture, join, join3};
 use quorate_base::disk::Usage;
-use quorate_doctor::{Condition, DiskSpace, Exposure, NodeReport, ServerReport, Tokenless};
+use quorate_doctor::{Condition, DiskSpace, Exposure, NodeReport, Rollout, ServerReport, Tokenless};
+use quorate_gossip::Gossip;
 use quorate_protocol::{Access, Caller, DefaultPolicy, Refusal, ReplicationStatus, Resource};
 use tokio::time::timeout;
 
@@ -35,7 +36,13 @@ struct OnDisk {
 impl Doctor {
     pub(super) async fn describe(&self) -> Result<NodeReport, Refusal> {
         let setup = self.setup()?;
-        let exposure = setup.exposure.borrow().clone();
+        let mut exposure = setup.exposure.borrow().clone();
+        if self.local.joiner.get().is_some_and(|joiner| joiner.is_open()) {
+            exposure.tls = Rollout::NotStarted;
+            if !self.gossip.as_ref().is_some_and(Gossip::requires_key) {
+                exposure.gossip = Rollout::NotStarted;
+            }
+        }
         let server = OptionFuture::from(self.role.server().map(|server| self.describe_server(server, setup)));
         let tokenless = timeout(LOOKUP_TIMEOUT, self.tokenless(&exposure));
         let sync_problem = timeout(LOOKUP_TIMEOUT, (setup.sync_problem)());

@@ -12,7 +12,6 @@ use quorate_protocol::{Body, Caller, Consistency, Held, Holder, Pull, ReadError,
 use quorate_state::Feed;
 use tokio::sync::mpsc;
 
-use crate::acl::AgentToken;
 use crate::federation::wan::Wan;
 use crate::node::handle::Handle;
 use crate::node::restore::Restore;
@@ -144,7 +143,7 @@ impl<'a> Internals<'a> {
     /// Fetches the ACLs of the primary as replication would, and drops them.
     pub async fn try_replication(self, primary: &str) -> Result<(), Refusal> {
         let acl = &self.node().acl;
-        let caller = acl.for_remote(acl.tokens.get(AgentToken::Replication));
+        let caller = acl.for_remote(acl.tokens.replication());
         if caller.token().is_none() {
             return Err(Refusal::Other("it has no global token in acl.tokens.replication".to_owned()));
         }

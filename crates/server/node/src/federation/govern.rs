@@ -10,7 +10,6 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::Datacenters;
-use crate::acl::AgentToken;
 use crate::routing::link::Link;
 use crate::routing::members::Member;
 use crate::routing::{LeaderWait, next_try};
@@ -127,7 +126,7 @@ impl Datacenters {
         match amendment {
             Amendment::HandOver(name) => {
                 exists(name)?;
-                if self.acl.config().is_some() && self.acl.tokens.get(AgentToken::Replication).token().is_none() {
+                if self.acl.config().is_some() && self.acl.tokens.replication().token().is_none() {
                     return Err(format!(
                         "{:?} could not replicate afterwards; set acl.tokens.replication on its servers first",
                         old.primary

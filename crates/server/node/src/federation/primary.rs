@@ -9,7 +9,6 @@ use quorate_state::{ANONYMOUS_TOKEN, AclEntry, AclId, Feed, State, Token, Topic}
 use tokio::time::Instant;
 
 use super::{Datacenters, REPLICATION_WAIT, not_copied};
-use crate::acl::AgentToken;
 use crate::routing::link::Link;
 use crate::routing::{LeaderWait, next_try};
 
@@ -133,7 +132,7 @@ impl Datacenters {
     async fn write_in(&self, link: &Link, request: Request) -> Result<Reply, Refusal> {
         let creates_token = matches!(request.body, Body::Acl(AclRequest::CreateToken(..) | AclRequest::CloneToken(..)));
         let reply = link.ask(request).await?;
-        let has_token = self.acl.tokens.get(AgentToken::Replication).token().is_some();
+        let has_token = self.acl.tokens.replication().token().is_some();
         if !has_token && !self.store.published().has_read_only_acls() {
             // Nothing is copied yet, and this may be the very write that sets replication up.
             self.acl.forget_all();

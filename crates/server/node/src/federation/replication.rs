@@ -11,7 +11,6 @@ use tokio::time::{Instant, sleep};
 
 use super::Datacenters;
 use super::progress::Listed;
-use crate::acl::AgentToken;
 use crate::leader::Leader;
 use crate::routing::link::{Link, Source};
 use crate::routing::pages::{PAGE_BYTES, take_page};
@@ -136,7 +135,7 @@ impl Replicator<'_> {
     }
 
     fn caller(&self) -> Caller {
-        self.node.acl.for_remote(self.node.acl.tokens.get(AgentToken::Replication))
+        self.node.acl.for_remote(self.node.acl.tokens.replication())
     }
 
     async fn fetch(&self, link: &Link, pull: Pull) -> Result<Delta, Refusal> {

@@ -4,12 +4,13 @@ pub(crate) mod fair_queue;
 pub(crate) mod generations;
 pub(crate) mod workers;
 
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use quorate_base::Host;
 use quorate_consensus::{NodeId, Progress, Role};
+use quorate_gossip::keyring::Keyring;
 use quorate_protocol::{Applicant, Application, Grant, Site, Status};
-use quorate_state::{Format, State};
+use quorate_state::{FederationAccess, Format, State};
 use tokio::sync::watch;
 use uuid::Uuid;
 
@@ -36,19 +37,22 @@ pub(crate) struct Local {
     /// Whether a connection without an intention is allowed.
     pub(crate) allows_by_default: bool,
     /// Set when the node has its pools.
-    pub(crate) use_keys: std::sync::OnceLock<UseKeys>,
+    pub(crate) use_keys: OnceLock<UseKeys>,
     /// Set when a node of a cluster that is joined with tokens runs.
-    pub(crate) joiner: std::sync::OnceLock<std::sync::Arc<dyn Keyholder>>,
+    pub(crate) joiner: OnceLock<Arc<dyn Keyholder>>,
 }
 
 /// A node that has its cluster's keys.
 pub(crate) trait Keyholder: Send + Sync {
     /// Gives them to a server that has missed them. Without them, that can't help to elect a leader.
     fn pass_keys_on(&self, host: &Host, applicant: &Applicant, application: &Application) -> Option<Grant>;
+
+    /// Whether nodes that have not joined still get in.
+    fn is_open(&self) -> bool;
 }
 
 /// Has a node's pools use the gossip keys of a revision of the cluster's CA, and announces that revision.
-pub(crate) type UseKeys = Box<dyn Fn(u64, &quorate_gossip::keyring::Keyring) + Send + Sync>;
+pub(crate) type UseKeys = Box<dyn Fn(u64, &Keyring, Option<&Arc<FederationAccess>>) + Send + Sync>;
 
 impl Local {
     pub(crate) fn name(&self) -> &str {

@@ -89,6 +89,8 @@ pub struct Config {
     pub request_rate: Option<RequestRate>,
     /// How ACLs are enforced; `None` if everybody may do everything.
     pub acl: Option<AclConfig>,
+    /// Whether this server allows by default until it has [made its cluster](crate::Enrolment::found).
+    pub starts_relaxed: bool,
     /// Whether service identities are on: the CA of services, config entries and intentions.
     pub connect: bool,
     /// The configuration with which the leader creates the services' CA.
@@ -152,6 +154,7 @@ impl Config {
             request_timeout: Duration::from_secs(60),
             request_rate: None,
             acl: None,
+            starts_relaxed: false,
             connect: false,
             domain: "consul".to_owned(),
             service_ca: quorate_ca::initial_config(None, serde_json::Map::new()),

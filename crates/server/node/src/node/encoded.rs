@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_base::panics::contain;
-use quorate_protocol::{Body, Caller, FederationReply, FederationRequest, Refusal, Reply, Request, message};
+use quorate_protocol::{Body, CaRequest, Caller, FederationReply, FederationRequest, Refusal, Reply, Request, message};
 use quorate_state::{FORMAT_OF_MESH, Feed, Format};
 
 use super::Node;
-use crate::routing::calls::{PAGES, stream_kind};
+use crate::routing::calls::{ARCHIVE, PAGES, stream_kind};
 use crate::routing::throttle::Source;
 
 /// Who sent an encoded request.
@@ -48,19 +48,24 @@ pub(crate) async fn serve_pull(node: &Arc<Node>, request: &[u8], from: Asker) ->
     }
 }
 
-/// Handles an encoded request from another node.
-pub(crate) async fn serve_bytes(node: &Arc<Node>, request: &[u8], from: Asker) -> Bytes {
+/// Handles an encoded request from another node, which is in this `datacenter`.
+pub(crate) async fn serve_bytes(node: &Arc<Node>, request: &[u8], from: Asker, datacenter: &str) -> Bytes {
     // With a refusal for an answer, the sender doesn't try the other servers.
-    contain(pin!(answer_bytes(node, request, from))).await.unwrap_or_else(|panicked| {
+    contain(pin!(answer_bytes(node, request, from, datacenter))).await.unwrap_or_else(|panicked| {
         message::encode_reply(&Err(Refusal::Other(panicked.to_string())), quorate_state::FORMAT_FIRST)
     })
 }
 
-async fn answer_bytes(node: &Arc<Node>, request: &[u8], from: Asker) -> Bytes {
+async fn answer_bytes(node: &Arc<Node>, request: &[u8], from: Asker, datacenter: &str) -> Bytes {
     let (request, format) = match read_request(request, from) {
         Ok(read) => read,
         Err(refusal) => return message::encode_reply(&Err(refusal), quorate_state::FORMAT_FIRST),
     };
+    if let Body::Ca(CaRequest::ReportDatacenter(report)) = &request.body
+        && !(from == Asker::Server || matches!(from, Asker::Remote(_)) && report.name == datacenter)
+    {
+        return message::encode_reply(&Err(Refusal::denied("only a datacenter's servers may report for it")), format);
+    }
     let mut reply = serve_from(node, request, from).await;
     // An older client agent still learns about the other copies.
     if format < FORMAT_OF_MESH
@@ -88,7 +93,11 @@ pub(crate) async fn serve_archive(
     from: Asker,
 ) -> (Bytes, Option<tokio::sync::mpsc::Receiver<Bytes>>) {
     let (request, format) = match read_request(request, from) {
-        Ok(read) => read,
+        Ok(read) if stream_kind(&read.0.body) == Some(ARCHIVE) => read,
+        Ok((_, format)) => {
+            let refusal = Refusal::Other("only a snapshot is answered with an archive".to_owned());
+            return (message::encode_reply(&Err(refusal), format), None);
+        }
         Err(refusal) => return (message::encode_reply(&Err(refusal), quorate_state::FORMAT_FIRST), None),
     };
     let wait = node.leader_wait().for_others();

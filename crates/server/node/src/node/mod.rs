@@ -47,7 +47,7 @@ pub(crate) struct Node {
     pub(crate) reads: Arc<Reads>,
     pub(crate) writes: Writes,
     pub(crate) config_writer: ConfigWriter,
-    pub(crate) ca: Ca,
+    pub(crate) ca: Arc<Ca>,
     pub(crate) leader: Arc<LeaderState>,
     pub(crate) pool: Arc<Pool>,
     pub(crate) datacenters: Arc<Datacenters>,

@@ -197,12 +197,7 @@ impl Started {
             let node = Handle::start(config, duties, host.clone(), connections.clone()).await?;
             node.0.local.cluster.get_or_init(|| admission.cluster.watch());
             let links = wan.as_ref().map(|member| member.wan.clone());
-            let is_enforced = cluster.gossip.options.verify_incoming;
-            endpoint.set_secret(Arc::new(GossipKeys {
-                lan: gossip.clone(),
-                wan: links.as_ref().map(Arc::downgrade),
-                is_enforced,
-            }));
+            endpoint.set_secret(Arc::new(GossipKeys { lan: gossip.clone(), wan: links.as_ref().map(Arc::downgrade) }));
             node.0.local.use_keys.get_or_init(|| use_keys(gossip.clone(), links, announcement.clone()));
             if !is_server {
                 node.0.acl.follow_servers(&gossip, cluster.gossip.directory.clone());
@@ -270,9 +265,11 @@ impl Started {
 }
 
 fn use_keys(lan: Gossip, wan: Option<Arc<Wan>>, announcement: Arc<Announcement>) -> UseKeys {
-    Box::new(move |revision, keyring| {
+    Box::new(move |revision, keyring, federation| {
         lan.replace_keys(keyring.clone());
-        wan.iter().for_each(|wan| wan.gossip().replace_keys(keyring.clone()));
+        if let Some(wan) = &wan {
+            wan.use_keys(keyring, federation);
+        }
         announcement.update(|own| _ = own.others.insert(REVISION_TAG.to_owned(), revision.to_string()));
     })
 }

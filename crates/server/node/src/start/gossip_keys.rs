@@ -14,8 +14,6 @@ use crate::federation::wan::Wan;
 pub(super) struct GossipKeys {
     pub(super) lan: Gossip,
     pub(super) wan: Option<Weak<Wan>>,
-    /// Off while a key is being introduced, when some members have none.
-    pub(super) is_enforced: bool,
 }
 
 impl SharedSecret for GossipKeys {
@@ -28,7 +26,7 @@ impl SharedSecret for GossipKeys {
         let in_wan =
             || self.wan.as_ref()?.upgrade()?.gossip().member(&format!("{}.{}", caller.name, caller.datacenter));
         let members = || self.lan.member(&caller.name).into_iter().chain(in_wan());
-        self.is_enforced && self.lan.primary_key().is_some() && !members().any(|it| has_proved_by_gossip(&it, caller))
+        self.lan.requires_key() && !members().any(|it| has_proved_by_gossip(&it, caller))
     }
 }
 

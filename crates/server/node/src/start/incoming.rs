@@ -44,7 +44,10 @@ impl Handler for Incoming {
         async move {
             match request.kind {
                 CONSENSUS => this.take_part(&request).await,
-                REQUEST => Ok(serve_bytes(&this.node, &request.body, this.asker(&request.from)).await),
+                REQUEST => {
+                    let from = &request.from;
+                    Ok(serve_bytes(&this.node, &request.body, this.asker(from), &from.identity.datacenter).await)
+                }
                 BOOTSTRAP => this.agree(&request),
                 EXTENSION if let Some(answer) = this.extend(&request) => answer.await,
                 kind => Err(Refusal::Refused(format!(

@@ -29,6 +29,7 @@ pub use self::incoming::PortExtension;
 use crate::acl::limits::Limiter;
 use crate::acl::{Acl, AclWriter};
 use crate::certificates::agent_ca::Ca;
+use crate::certificates::agent_ca::datacenters::Federator;
 use crate::certificates::agent_ca::rotation::Rotator;
 use crate::certificates::identities::Identities;
 use crate::certificates::requester::Requester;
@@ -138,19 +139,23 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
     let acl =
         Acl::new(base.clone(), role.clone(), gossip.clone(), wan, config.token_authority, config.acl, config.tokens);
     let acl = Arc::new(acl);
+    if config.starts_relaxed {
+        acl.relax();
+    }
     let parked = Arc::new(Parked::new(config.parked_max, config.account));
     let cache = AnswerCache::new(config.cached_answer_bytes_max);
     let reads = Arc::new(Reads::new(base.clone(), role.clone(), acl.clone(), parked.clone(), cache, autopilot.clone()));
     let writes = Writes { store: store.clone(), workers: workers.clone(), role: role.clone(), acl: acl.clone() };
-    let ca = Ca {
+    let ca = Arc::new(Ca {
         local: local.clone(),
         store: store.clone(),
         workers: workers.clone(),
         role: role.clone(),
         acl: acl.clone(),
         gossip: gossip.clone(),
+        wan: config.wan.clone(),
         issuing: config.issuing,
-    };
+    });
     let tombstone_ttl = Duration::from_millis(config.tombstone_ttl_ms);
     let leader =
         LeaderState::new(local.clone(), store.clone(), role.clone(), config.registration, autopilot, tombstone_ttl);
@@ -221,7 +226,8 @@ fn spawn_tasks(node: &Node, mut duties: Vec<Arc<dyn Duty>>) {
     let gossip = node.pool.gossip.clone();
     duties.push(node.datacenters.clone());
     if let Some(issuing) = node.ca.issuing.clone().filter(|issuing| issuing.is_for_joining) {
-        duties.push(Arc::new(Rotator { host: host.clone(), issuing }));
+        duties.push(Arc::new(Rotator { ca: node.ca.clone(), issuing }));
+        duties.push(Arc::new(Federator(node.ca.clone())));
     }
     if node.local.connect {
         duties.push(node.service_ca.clone());

@@ -80,6 +80,7 @@ impl Closed {
     /// The client agent's enrolment at a server.
     fn enrolment(&self, server: u8) -> Enrolment {
         Enrolment {
+            in_use: None,
             host: self.host.clone(),
             tls: self.tls.clone(),
             datacenter: "dc1".to_owned(),

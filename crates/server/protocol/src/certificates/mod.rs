@@ -7,7 +7,9 @@ use std::net::IpAddr;
 
 use quorate_state::{Root, Secret};
 
-pub use self::joining::{Application, ClusterAccess, ClusterOverview, Founding, NewJoinToken};
+pub use self::joining::{
+    Application, ClusterAccess, ClusterOverview, DatacenterApplication, DatacenterReport, Founding, NewJoinToken,
+};
 
 /// Who wants a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -41,6 +41,7 @@ wire_enum!(Reply {
     22 = DryRun(outcome) since 18,
     23 = JoinToken(token) since 19,
     24 = Cluster(overview) since 19,
+    25 = FederationAccess(access) since 20,
     30 = AuthUrl(url) since 5,
     40 = Roots(roots) since 5,
     41 = Grant(grant) since 5,

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use quorate_state::{Root, Secret};
+use quorate_state::{FederationAccess, JoinRole, Root, Secret};
 use uuid::Uuid;
 
 use super::Reply;
 use super::table::requests;
-use crate::certificates::{Applicant, Application, ClusterOverview, Founding, Grant, NewJoinToken};
+use crate::certificates::{
+    Applicant, Application, ClusterOverview, DatacenterApplication, DatacenterReport, Founding, Grant, NewJoinToken,
+};
 
 requests! {
     /// A request to the built-in CA.
@@ -50,7 +52,7 @@ requests! {
             rules: Rules::new(Idempotent, Unlimited, Data, OnlyServers, Need::Nothing),
         }
         /// Makes a join token. A server can read all secrets, and any node's token can read the catalog.
-        CreateJoinToken(is_for_servers: bool, lifetime: Duration, uses: Option<u32>) => {
+        CreateJoinToken(role: JoinRole, lifetime: Duration, uses: Option<u32>) => {
             tag: 7 since 19,
             call: create_join_token -> NewJoinToken = Reply::JoinToken(token) => *token,
             rules: Rules::new(Write, WriteRate, Data, Leader, Need::OperatorAndAcl),
@@ -72,6 +74,18 @@ requests! {
             tag: 10 since 19,
             call: cluster_overview -> ClusterOverview = Reply::Cluster(overview) => *overview,
             rules: Rules::new(Idempotent, ReadRate, Data, Leader, Need::OPERATOR_READ),
+        }
+        /// Has the primary admit a datacenter that has a join token.
+        AdmitDatacenter(application: Box<DatacenterApplication>) => {
+            tag: 11 since 20,
+            call: admit_datacenter -> FederationAccess = Reply::FederationAccess(access) => *access,
+            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
+        }
+        /// Tells the primary a datacenter's roots and servers. A server takes it only from those of that datacenter.
+        ReportDatacenter(report: Box<DatacenterReport>) => {
+            tag: 12 since 20,
+            call: report_datacenter -> FederationAccess = Reply::FederationAccess(access) => *access,
+            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
         }
     }
 }

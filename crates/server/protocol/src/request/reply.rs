@@ -59,6 +59,8 @@ pub enum Reply {
     Grant(Box<Grant>),
     /// A join token, with its secret.
     JoinToken(Box<NewJoinToken>),
+    /// What the primary grants a datacenter that has joined with a token.
+    FederationAccess(Box<quorate_state::FederationAccess>),
     /// Who has joined the cluster.
     Cluster(Box<ClusterOverview>),
     /// The ACL entry that was written; `None` after a delete.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use crate::{
-    AclEntry, JOIN_TOKENS_MAX, JOINED_NODES_MAX, JoinToken, JoinedNode, MANAGEMENT_POLICY, REVOKED_NODES_MAX, Refusal,
-    Response, Roster, RosterOperation, State, Token, fold,
+    AclEntry, Federate, JOIN_TOKENS_MAX, JOINED_DATACENTERS_MAX, JOINED_NODES_MAX, JoinToken, JoinedNode,
+    MANAGEMENT_POLICY, REVOKED_NODES_MAX, Refusal, Response, Roster, RosterOperation, State, Token, fold,
 };
 
 impl State {
@@ -15,6 +15,7 @@ impl State {
         let changed = match operation {
             RosterOperation::AddToken(token, now_ms) => roster.add_token(token, now_ms),
             RosterOperation::Join(node) => roster.join(node),
+            RosterOperation::Federate(change) => roster.federate(change),
             RosterOperation::RemoveToken(id) => {
                 roster.tokens.retain(|token| token.id != id);
                 Ok(())
@@ -82,15 +83,32 @@ impl Roster {
                 "this data directory has joined before, under a different name or as a node that was removed".into()
             );
         }
-        if let Some(id) = node.token {
-            let token = self.tokens.iter_mut().find(|token| token.id == id).ok_or("the join token was revoked")?;
-            if let Some(left) = &mut token.uses_left {
-                *left = left.checked_sub(1).ok_or("the join token is used up")?;
-            }
-        }
+        self.use_token(node.token)?;
         if let Some(replaced) = self.nodes.insert(fold(&node.name).into_owned(), node) {
             self.revoke(&replaced);
         }
+        Ok(())
+    }
+
+    fn use_token(&mut self, id: Option<Uuid>) -> Result<(), String> {
+        let Some(id) = id else { return Ok(()) };
+        let token = self.tokens.iter_mut().find(|token| token.id == id).ok_or("the join token was revoked")?;
+        if let Some(left) = &mut token.uses_left {
+            *left = left.checked_sub(1).ok_or("the join token is used up")?;
+        }
+        Ok(())
+    }
+
+    fn federate(&mut self, Federate { replaces, access, token, is_removal }: Federate) -> Result<(), String> {
+        if self.federation.as_ref().map(|old| old.version) != replaces {
+            return Err("the list of datacenters has just changed; try again".to_owned());
+        }
+        if access.datacenters.len() > JOINED_DATACENTERS_MAX {
+            return Err(format!("{JOINED_DATACENTERS_MAX} datacenters have joined, which is the limit"));
+        }
+        self.use_token(token)?;
+        self.removals += u64::from(is_removal);
+        self.federation = Some(access);
         Ok(())
     }
 
@@ -126,7 +144,9 @@ mod tests {
     fn a_token_admits_as_many_nodes_as_it_has_uses_however_often_each_asks() {
         let id = Uuid::from_u128(9);
         let mut roster = Roster::default();
-        roster.add_token(JoinToken { id, is_for_servers: false, expires_ms: 5, uses_left: Some(2) }, 0).unwrap();
+        roster
+            .add_token(JoinToken { id, role: crate::JoinRole::Client, expires_ms: 5, uses_left: Some(2) }, 0)
+            .unwrap();
         for asking in [node(1, "a"), node(1, "a"), node(2, "b"), node(1, "a")] {
             assert_eq!(roster.join(JoinedNode { token: Some(id), ..asking }), Ok(()));
         }

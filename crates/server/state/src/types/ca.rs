@@ -27,7 +27,7 @@ pub struct ClusterKeys {
     /// Leads from the root that signs back to earlier ones, in PEM: each is signed by the next. So a node or a join token
     /// that knows only an earlier root still recognises the servers.
     pub chain: Vec<String>,
-    /// The gossip keys in base64. The first one encrypts.
+    /// The gossip keys in base64. The first one encrypts. An empty text stands for plaintext.
     pub gossip: Vec<Secret>,
     /// How far these keys have replaced their predecessors.
     pub rotation: Rotation,
@@ -46,6 +46,19 @@ pub enum Rotation {
     Announced,
     /// The new gossip key encrypts, and the old one still decrypts.
     Switched,
+    /// The cluster was in use before, and waits for its members to join. The keys are as in [`Self::Announced`].
+    Open,
+    /// All members have joined. The keys are as in [`Self::Switched`].
+    Closing,
+    /// Only nodes that have joined get in. But others may have seen the keys, so these are about to be replaced.
+    Closed,
+}
+
+impl Rotation {
+    /// Whether nodes that have not joined still get in.
+    pub fn is_open(self) -> bool {
+        matches!(self, Self::Open | Self::Closing)
+    }
 }
 
 /// A root certificate.

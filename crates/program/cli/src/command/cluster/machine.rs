@@ -6,18 +6,20 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
-use quorate_api::client::{Client, ClientSettings};
-use quorate_ca::{InitSecret, Invitation};
+use quorate_api::client::{Client, ClientSettings, Query};
+use quorate_base::Host;
+use quorate_ca::{InitSecret, Invitation, TokenKind};
 use quorate_config::network::Machine;
-use quorate_config::settings::Mode;
+use quorate_config::settings::{Mode, remembers_members};
 use quorate_config::{Purpose, Settings, Sources, input, introduced};
 use quorate_node::Membership;
 use serde_json::{Value, json};
 use tokio::process::Command;
 
 use super::tokens::New;
+use super::{has_open_policy, overview, while_open};
 use crate::agent::Agent;
-use crate::command::connect::MANAGEMENT_TOKEN_FILE;
+use crate::command::connect::{MANAGEMENT_TOKEN_FILE, get};
 use crate::command::output::{Failure, print, print_block};
 use crate::command::systemd::{output, systemctl};
 use crate::flags::{ClusterInitFlags, ClusterJoinFlags, MachineFlags};
@@ -25,22 +27,43 @@ use crate::flags::{ClusterInitFlags, ClusterJoinFlags, MachineFlags};
 /// It sorts after the package's `quorate.hcl`, and so overrides it.
 const FILE: &str = "quorate_cluster.json";
 
+/// How many servers a new datacenter gets a token for, with the first.
+const SERVERS_USUAL: u64 = 3;
+
 pub(super) async fn init(flags: &ClusterInitFlags, agent: &dyn Agent) -> Result<(), Failure> {
     if flags.servers == 0 {
         return Err(Failure::new("-servers must be at least 1"));
     }
+    make(&flags.machine, flags.servers, json!({}), json!({}), agent).await
+}
+
+/// Makes this machine the first server of a datacenter, and prints the commands for the others.
+async fn make(
+    flags: &MachineFlags,
+    servers: u64,
+    mut lasting: Value,
+    mut secrets: Value,
+    agent: &dyn Agent,
+) -> Result<(), Failure> {
+    const FAILED: &str = "Error creating the join tokens";
     // With a secret of ours, the agent prints no tokens to the journal.
     let secret = InitSecret::generate().map_err(Failure::of("Error making a key"))?;
-    let init = json!({"enabled": true, "secret": secret.text().exposed, "servers": 1, "token_ttl": "1s"});
-    let settings = set_up(&flags.machine, json!({"server": true}), ("init", init), agent).await?;
+    secrets["init"] = json!({"enabled": true, "secret": secret.text().exposed, "servers": 1, "token_ttl": "1s"});
+    lasting["server"] = true.into();
+    let settings = set_up(flags, lasting, secrets, agent).await?;
     let token_file = data_directory(&settings).join(MANAGEMENT_TOKEN_FILE);
     print(format!("The cluster is made. Its management token is in {}", token_file.display()))?;
-    let client = manager(&settings, &token_file).map_err(Failure::of("Error creating the join tokens"))?;
-    if let others @ 1.. = flags.servers - 1 {
+    let client = manager(&settings, &token_file).map_err(Failure::of(FAILED))?;
+    let running: Vec<String> = get(&client, "/v1/status/peers", &[], &Query::default(), FAILED).await?;
+    if let others @ 1.. = servers.max(running.len() as u64) - 1 {
         let for_servers = New::create(&client, &[("server", "true"), ("uses", &others.to_string())]).await?;
         print_block(format!("\n{}", for_servers.instructions()))?;
     }
-    print_block(format!("\n{}", New::create(&client, &[]).await?.instructions()))
+    print_block(format!("\n{}", New::create(&client, &[]).await?.instructions()))?;
+    if overview(&client).await?.open {
+        print_block(format!("\n{}", while_open(has_open_policy(&client).await)))?;
+    }
+    Ok(())
 }
 
 pub(super) async fn join(flags: &ClusterJoinFlags, agent: &dyn Agent) -> Result<(), Failure> {
@@ -50,16 +73,21 @@ pub(super) async fn join(flags: &ClusterJoinFlags, agent: &dyn Agent) -> Result<
     if flags.arguments.is_empty() {
         return Err(Failure::new("Missing the address of a server"));
     }
-    let lasting = json!({"server": token.is_for_servers, "retry_join": flags.arguments});
-    let settings = set_up(&flags.machine, lasting, ("join_token", token.text().exposed.into()), agent).await?;
-    print(format!("{} has joined as a {}", settings.node.name, super::role(token.is_for_servers)))
+    let secrets = json!({"join_token": token.text().exposed});
+    if token.kind == TokenKind::Datacenter {
+        return make(&flags.machine, SERVERS_USUAL, json!({"retry_join_wan": flags.arguments}), secrets, agent).await;
+    }
+    let is_server = token.kind == TokenKind::Server;
+    let lasting = json!({"server": is_server, "retry_join": flags.arguments});
+    let settings = set_up(&flags.machine, lasting, secrets, agent).await?;
+    print(format!("{} has joined as a {}", settings.node.name, super::role(is_server)))
 }
 
-/// Starts the agent with these keys and a secret, and then removes the secret.
+/// Starts the agent with both sets of keys, and then removes the secret ones.
 async fn set_up(
     flags: &MachineFlags,
     mut lasting: Value,
-    (key, secret): (&str, Value),
+    secrets: Value,
     agent: &dyn Agent,
 ) -> Result<Settings, Failure> {
     let MachineFlags { bind, config_dir, datacenter, node, server_port, unit } = flags;
@@ -71,20 +99,29 @@ async fn set_up(
     let file = config_dir.join(FILE);
     let failed =
         || Failure::of(if file.exists() { "Error replacing the cluster's file" } else { "Error writing a file" });
-    if read(config_dir).is_ok_and(|settings| has_joined(&settings)) {
+    let before = read(config_dir).ok();
+    if before.as_ref().is_some_and(has_joined) {
         return Err(Failure::new("This machine belongs to a cluster already; quorate cluster status shows it"));
     }
+    let member = before.filter(is_member);
+    member.iter().for_each(|settings| keep_working(settings, &mut lasting));
     lasting["bootstrap_expect"] = 0.into();
     for (key, value) in [("bind_addr", bind), ("datacenter", datacenter), ("node_name", node)] {
         value.iter().for_each(|value| lasting[key] = value.as_str().into());
     }
     server_port.iter().for_each(|port| lasting["ports"] = json!({"server": port}));
     let mut first = lasting.clone();
-    first[key] = secret;
+    secrets.as_object().into_iter().flatten().for_each(|(key, secret)| first[key] = secret.clone());
     write(&file, &first).map_err(failed())?;
     let checked = read(config_dir).and_then(|settings| agent.validate(&settings).map(|_| settings));
     let started = match checked {
-        Ok(settings) => start(unit).await.map(|()| settings),
+        Ok(settings) => {
+            // A client agent that is stopped leaves the cluster, and its sessions end. It may not be running.
+            if member.is_some_and(|before| !before.cluster.is_server) {
+                let _ = systemctl(&["kill", "--signal=SIGKILL"], unit).await;
+            }
+            start(unit).await.map(|()| settings)
+        }
         Err(error) => Err(error.to_string()),
     };
     match started {
@@ -108,8 +145,25 @@ fn data_directory(settings: &Settings) -> PathBuf {
     if let Mode::Disk(directory) = &settings.mode { directory.clone() } else { PathBuf::new() }
 }
 
+/// Whether the agent is in a cluster with others.
+fn is_member(settings: &Settings) -> bool {
+    remembers_members(&*Host::real().disk, &data_directory(settings).join("gossip"))
+}
+
+/// Overrides what a node that joins can't have, and keeps the API where its programs reach it.
+fn keep_working(before: &Settings, lasting: &mut Value) {
+    // The data directory has the gossip keys.
+    lasting["encrypt"] = "".into();
+    lasting["insecure"] = false.into();
+    if before.addresses.http.iter().any(|address| !address.ip().is_loopback()) {
+        let sockets = before.http.sockets.iter().map(|path| format!("unix://{}", path.display()));
+        let addresses = before.addresses.http.iter().map(|address| address.ip().to_string()).chain(sockets);
+        lasting["addresses"] = json!({"http": Vec::from_iter(addresses).join(" ")});
+    }
+}
+
 fn has_joined(settings: &Settings) -> bool {
-    let kept = Membership::load(&*quorate_base::Host::real().disk, &introduced::files(&data_directory(settings)));
+    let kept = Membership::load(&*Host::real().disk, &introduced::files(&data_directory(settings)));
     kept.is_ok_and(|kept| kept.is_some_and(|it| it.has_joined() && !it.is_founding()))
 }
 

@@ -2,7 +2,7 @@
 
 use quorate_api::client::Client;
 use quorate_base::printable;
-use quorate_ca::Invitation;
+use quorate_ca::{Invitation, TokenKind};
 use serde::Deserialize;
 
 use super::{ROUTE, argument, connect, delete, role};
@@ -25,21 +25,23 @@ pub struct Place {
 impl Place {
     /// The command that starts an agent with this token.
     pub fn agent_command(&self, token: &Invitation) -> String {
-        let role = if token.is_for_servers { " -server" } else { "" };
-        let members: String = self.hosts().map(|member| format!(" -retry-join={member}")).collect();
+        let role = if token.kind == TokenKind::Client { "" } else { " -server" };
+        let flag = if token.kind == TokenKind::Datacenter { "-retry-join-wan" } else { "-retry-join" };
+        let members: String = self.hosts(token).map(|member| format!(" {flag}={member}")).collect();
         format!("quorate agent{role} -data-dir=/var/lib/quorate{members}{}", self.flags(token))
     }
 
     /// The same for a machine that has the systemd unit.
     fn machine_command(&self, token: &Invitation) -> String {
-        format!("sudo quorate cluster join{} {}", self.flags(token), Vec::from_iter(self.hosts()).join(" "))
+        format!("sudo quorate cluster join{} {}", self.flags(token), Vec::from_iter(self.hosts(token)).join(" "))
     }
 
     /// Without the usual port.
-    fn hosts(&self) -> impl Iterator<Item = &str> {
+    fn hosts(&self, token: &Invitation) -> impl Iterator<Item = &str> {
+        let port = if token.kind == TokenKind::Datacenter { ":8302" } else { ":8301" };
         self.members
             .iter()
-            .map(|member| member.strip_suffix(":8301").filter(|host| !host.contains(':')).unwrap_or(member))
+            .map(move |member| member.strip_suffix(port).filter(|host| !host.contains(':')).unwrap_or(member))
     }
 
     fn flags(&self, token: &Invitation) -> String {
@@ -55,6 +57,7 @@ pub(super) struct Listed {
     #[serde(rename = "ID")]
     id: String,
     server: bool,
+    new_datacenter: String,
     expires_at: String,
     uses_left: Option<u32>,
 }
@@ -62,7 +65,12 @@ pub(super) struct Listed {
 impl Listed {
     pub(super) fn row(&self) -> Vec<String> {
         let uses = self.uses_left.map_or_else(|| "any".to_owned(), |uses| uses.to_string());
-        vec![self.id.clone(), role(self.server), self.expires_at.clone(), uses]
+        let role = if self.new_datacenter.is_empty() {
+            role(self.server)
+        } else {
+            format!("datacenter {}", self.new_datacenter)
+        };
+        vec![self.id.clone(), role, self.expires_at.clone(), uses]
     }
 }
 
@@ -87,13 +95,17 @@ impl New {
     pub(super) async fn create(client: &Client, parameters: &[(&str, &str)]) -> Result<Self, Failure> {
         const FAILED: &str = "Error creating a join token";
         let answer = put(client, &format!("{ROUTE}/token"), parameters, Vec::new(), FAILED).await?;
-        let Created { token, listed, place } = quorate_json::from_slice(&answer).map_err(Failure::of(FAILED))?;
+        let Created { token, listed, mut place } = quorate_json::from_slice(&answer).map_err(Failure::of(FAILED))?;
+        if !listed.new_datacenter.is_empty() {
+            place.datacenter.clone_from(&listed.new_datacenter);
+        }
         Ok(Self { token: token.parse().map_err(Failure::of(FAILED))?, listed, place })
     }
 
     /// Who can use it until when, and how.
     pub(super) fn instructions(&self) -> String {
         let nodes = match (self.listed.uses_left, self.listed.server) {
+            _ if self.token.kind == TokenKind::Datacenter => "the first server of the new datacenter".to_owned(),
             (Some(1), true) => "the new server".to_owned(),
             (Some(1), false) => "the new client".to_owned(),
             (Some(count), is_server) => format!("up to {count} new {}s", role(is_server)),
@@ -108,8 +120,9 @@ pub(super) async fn create(flags: &JoinTokenFlags) -> Result<(), Failure> {
     let server = (flags.server == Some(true)).then(|| ("server", "true".to_owned()));
     let ttl = flags.ttl.map(|ttl| ("ttl", ttl.to_string()));
     let uses = flags.uses.map(|uses| ("uses", uses.to_string()));
-    let parameters =
-        Vec::from_iter([&server, &ttl, &uses].into_iter().flatten().map(|(name, value)| (*name, &**value)));
+    let datacenter = flags.new_datacenter.clone().map(|name| ("new-datacenter", name));
+    let given = [&server, &datacenter, &ttl, &uses].into_iter().flatten();
+    let parameters = Vec::from_iter(given.map(|(name, value)| (*name, &**value)));
     let new = New::create(&connect(&flags.http).await?, &parameters).await?;
     if flags.quiet == Some(true) {
         return print(new.token.text().exposed);

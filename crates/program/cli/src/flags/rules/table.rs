@@ -68,6 +68,7 @@ pub(super) const RULES: &[(&[&str], &[Rule])] = &[
     ),
     (&["acl binding-rule create"], &[Filled(&["selector"])]),
     (&["cluster init", "cluster join"], &[Filled(&["bind", "config-dir", "node", "unit"])]),
+    (&["cluster token create"], &[Excludes("new-datacenter", &["server", "uses"])]),
     (&["acl binding-rule update"], &[Filled(&["bind-name"]), Excludes("clear", &["selector"])]),
     (&["acl policy create"], &[Need(&["token-secret"], &["from-token"]), Filled(&["valid-datacenter"])]),
     (&["acl policy delete", "acl policy read", "acl role delete", "acl role read"], &[Excludes("id", &["name"])]),

@@ -1,9 +1,11 @@
 //! The built-in CA, which issues certificates to client agents. If nodes join with tokens, it also decides who belongs to
-//! the cluster (`roster`), and replaces the cluster's keys (`rotation`).
+//! the cluster (`founding`, `roster`) and to the federation (`datacenters`), and replaces the cluster's keys (`rotation`).
 //!
 //! The leader signs (`signing`), and agents ask ([`crate::certificates::enrolment`]).
 //! [`quorate_ca::agents`] makes keys and certificates, and reads them.
 
+pub(crate) mod datacenters;
+mod founding;
 mod inherited;
 mod membership;
 mod roster;
@@ -18,7 +20,9 @@ use quorate_consensus::BoxFuture;
 use quorate_gossip::Gossip;
 use quorate_state::Secret;
 
+pub use self::founding::OPEN_POLICY;
 use crate::acl::Acl;
+use crate::federation::wan::Wan;
 use crate::local::Local;
 use crate::local::workers::Workers;
 use crate::role::Role;
@@ -32,6 +36,7 @@ pub(crate) struct Ca {
     pub(crate) role: Role,
     pub(crate) acl: Arc<Acl>,
     pub(crate) gossip: Option<Gossip>,
+    pub(crate) wan: Option<Arc<Wan>>,
     /// `None` if this node issues no certificates.
     pub(crate) issuing: Option<Issuing>,
 }

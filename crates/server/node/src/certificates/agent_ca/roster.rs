@@ -4,17 +4,16 @@
 //! - A node gets the keys of a state in which it belongs to the cluster. So one that was removed learns no later key.
 //! - Only a node that joined with a token for servers gets the CA's key, or the name of servers.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_ca::{Invitation, cluster};
 use quorate_consensus::MembershipChange;
 use quorate_gossip::Gossip;
-use quorate_protocol::{
-    Applicant, Application, ClusterAccess, ClusterOverview, Founding, Grant, NewJoinToken, Refusal,
-};
+use quorate_protocol::{Applicant, Application, ClusterAccess, ClusterOverview, Grant, NewJoinToken, Refusal};
 use quorate_state::{
-    AclEntry, AclId, AclOperation, BuiltInCa, Grants, JoinToken, JoinedNode, NodeIdentity, Operation, Roster,
-    RosterOperation, TemplatedPolicy, Token,
+    AclEntry, AclId, AclOperation, Grants, JoinRole, JoinToken, JoinedNode, NodeIdentity, Operation, Roster,
+    RosterOperation, Rotation, Secret, TemplatedPolicy, Token,
 };
 use tracing::{info, warn};
 use uuid::Uuid;
@@ -24,7 +23,7 @@ use super::signing::{Signer, addresses_of_servers, not_made};
 use super::{Ca, rotation};
 use crate::acl::commit;
 use crate::routing::LeaderWait;
-use crate::routing::members::{Presence, Server, servers};
+use crate::routing::members::{Member, Presence, Server, servers};
 use crate::server::Leading;
 
 const NOT_FOR_JOINING: &str = "this cluster was not made with -init, so nodes don't join it with tokens";
@@ -39,32 +38,8 @@ impl Ca {
         self.signer(wait).await
     }
 
-    fn pool(&self) -> Result<&Gossip, Refusal> {
+    pub(super) fn pool(&self) -> Result<&Gossip, Refusal> {
         self.gossip.as_ref().ok_or_else(Refusal::no_pool)
-    }
-
-    /// Each step may be repeated. The last one makes the cluster, so an interruption leaves none half made.
-    pub(super) async fn found(&self, founding: &Founding, wait: LeaderWait) -> Result<(), Refusal> {
-        let leader = self.registrar(wait).await?.leader;
-        let state = self.store.snapshot();
-        if Membership::of(&state).is_ok() {
-            return Ok(());
-        }
-        change(leader, RosterOperation::Join(founding.node.clone())).await?;
-        for token in &founding.tokens {
-            change(leader, RosterOperation::AddToken(token.clone(), 0)).await?;
-        }
-        if state.token_by_secret(&founding.management_token.digest()).is_none() {
-            let token = self.acl.management_token(founding.management_token.clone(), "First management token");
-            let operation = match state.bootstrapped() {
-                None => AclOperation::Bootstrap(token, None),
-                Some(_) => AclOperation::Create(AclEntry::Token(token)),
-            };
-            commit(leader, operation).await?;
-        }
-        let ca = BuiltInCa { revision: state.ca().map_or(0, |old| old.revision) + 1, ..founding.ca.clone() };
-        leader.commit(&Operation::SetCa(ca.into())).await?;
-        Membership::of(&self.store.published()).map(drop)
     }
 
     pub(super) async fn enrol(
@@ -92,10 +67,10 @@ impl Ca {
     ) -> Result<Uuid, Refusal> {
         let state = self.store.snapshot();
         let roster = Membership::of(&state)?.roster;
-        let Application { credential, is_server, join_token, .. } = application;
+        let Application { credential, is_server, join_token, cluster, .. } = application;
         let name = &applicant.names.node;
         let id = credential.digest().id();
-        let role = if *is_server { "a server" } else { "a client agent" };
+        let role = JoinRole::of_node(*is_server);
         let check_names = || {
             let reserved = if *is_server { Vec::new() } else { addresses_of_servers(signer.leader.server) };
             applicant.names.check(&signer.issuing.domain, &reserved).map_err(Refusal::denied)
@@ -111,16 +86,11 @@ impl Ca {
             const REMEDY: &str = "to join again, start it with an empty data directory and a new join token";
             return Err(Refusal::denied(format!("{name:?} was removed or replaced; {REMEDY}")));
         };
-        let now_ms = self.acl.now_ms();
-        let token = roster.token(join_token.digest().id());
-        let problem = match token {
-            None => Some("is not known here: it was revoked, has expired, or is mistyped".to_owned()),
-            Some(token) if token.expires_ms <= now_ms => Some("has expired".to_owned()),
-            Some(token) if token.uses_left == Some(0) => Some("is used up".to_owned()),
-            Some(token) => (token.is_for_servers != *is_server).then(|| format!("is not for {role}")),
-        };
-        if let Some(problem) = problem {
-            return Err(Refusal::denied(format!("the join token {problem}; `quorate cluster token create` makes one")));
+        let token = self.check_token(roster, join_token, &role)?;
+        if cluster.is_some() && *cluster != self.local.cluster.get().and_then(|own| *own.borrow()) {
+            return Err(Refusal::denied(format!(
+                "{name:?} has the data of a different cluster; move it aside to join"
+            )));
         }
         check_names()?;
         if let Some(namesake) = namesake {
@@ -130,12 +100,24 @@ impl Ca {
             id,
             name: name.clone(),
             is_server: *is_server,
-            joined_ms: now_ms,
-            token: token.map(|token| token.id),
+            joined_ms: self.acl.now_ms(),
+            token: Some(token),
         };
         change(signer.leader, RosterOperation::Join(node)).await?;
         info!(node = name, is_server, replaces = namesake.is_some(), "a node has joined");
         Ok(id)
+    }
+
+    /// The id of a join token that is good for this role.
+    pub(super) fn check_token(&self, roster: &Roster, secret: &Secret, role: &JoinRole) -> Result<Uuid, Refusal> {
+        let problem = match roster.token(secret.digest().id()) {
+            None => "is not known here: it was revoked, has expired, or is mistyped".to_owned(),
+            Some(token) if token.expires_ms <= self.acl.now_ms() => "has expired".to_owned(),
+            Some(token) if token.uses_left == Some(0) => "is used up".to_owned(),
+            Some(token) if token.role != *role => format!("is for {}, not for {role}", token.role),
+            Some(token) => return Ok(token.id),
+        };
+        Err(Refusal::denied(format!("the join token {problem}; `quorate cluster token create` makes one")))
     }
 
     /// A machine that was rebuilt comes back under its name. One that runs must not lose its name to a newcomer.
@@ -160,8 +142,7 @@ impl Ca {
         }
         let grants = Grants {
             nodes: vec![NodeIdentity { node: node.to_owned(), datacenter: self.local.datacenter().to_owned() }],
-            templates: vec![TemplatedPolicy { template: "builtin/dns".to_owned(), ..Default::default() }],
-            ..Grants::default()
+            ..dns_grants()
         };
         let description = format!("Agent token of {node}");
         let token = Token { accessor, description, grants, is_local: true, ..self.acl.new_token() };
@@ -196,6 +177,8 @@ impl Ca {
             server_ids: roster.nodes.values().filter(|it| it.is_server && node.is_server).map(|it| it.id).collect(),
             servers: servers.iter().map(|server| server.address.to_string()).collect(),
             members: self.gossip_addresses(&servers)?,
+            is_open: keys.rotation.is_open(),
+            federation: roster.federation.clone().filter(|_| node.is_server),
         };
         let token = state.token(id).map(|token| token.secret.clone());
         Ok(Grant { certificate, roots: ca.roots.clone(), configuration: None, token, access: Some(access) })
@@ -217,7 +200,7 @@ impl Ca {
 
     pub(super) async fn create_join_token(
         &self,
-        is_for_servers: bool,
+        role: &JoinRole,
         lifetime: Duration,
         uses_left: Option<u32>,
         wait: LeaderWait,
@@ -225,16 +208,26 @@ impl Ca {
         let leader = self.registrar(wait).await?.leader;
         let state = self.store.snapshot();
         let membership = Membership::of(&state)?;
-        let invitation = Invitation::new(is_for_servers, self.local.host.random.uuid(), membership.root());
+        let (members, server_port) = self.entrance(role, &membership)?;
+        let invitation = Invitation::new(role, self.local.host.random.uuid(), membership.root());
         let invitation = invitation.map_err(not_made)?;
         let now_ms = self.acl.now_ms();
         let expires_ms = now_ms.saturating_add(u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX));
-        let token = JoinToken { id: invitation.id(), is_for_servers, expires_ms, uses_left };
+        let token = JoinToken { id: invitation.id(), role: role.clone(), expires_ms, uses_left };
         change(leader, RosterOperation::AddToken(token.clone(), now_ms)).await?;
+        Ok(NewJoinToken { token, text: invitation.text(), members, server_port })
+    }
+
+    /// Where a token is used: the gossip addresses of the live servers, and their server port.
+    fn entrance(&self, role: &JoinRole, membership: &Membership<'_>) -> Result<(Vec<String>, u32), Refusal> {
         let mut servers = self.joined_servers(membership.roster)?;
         servers.retain(|server| server.presence == Presence::Alive);
         let server_port = servers.first().map_or(0, |server| server.address.port().into());
-        Ok(NewJoinToken { token, text: invitation.text(), members: self.gossip_addresses(&servers)?, server_port })
+        let JoinRole::Datacenter(name) = role else { return Ok((self.gossip_addresses(&servers)?, server_port)) };
+        self.check_may_join(name, membership).map_err(Refusal::Other)?;
+        let mut members = self.servers_in_wan(membership.roster)?;
+        members.retain(|remote| servers.iter().any(|server| server.id == remote.id));
+        Ok((members.into_iter().map(|remote| remote.member).collect(), server_port))
     }
 
     pub(super) async fn revoke_join_token(&self, id: Uuid, wait: LeaderWait) -> Result<(), Refusal> {
@@ -248,7 +241,10 @@ impl Ca {
     /// The node is out when this returns. The duty in [`rotation`] then replaces the keys that it knows.
     pub(super) async fn remove_node(&self, name: &str, wait: LeaderWait) -> Result<(), Refusal> {
         let leader = self.registrar(wait).await?.leader;
-        let node = Membership::of(&self.store.published())?.roster.node(name).cloned();
+        let state = self.store.snapshot();
+        let membership = Membership::of(&state)?;
+        let outsider = self.outsiders(&membership).into_iter().find(|it| it.name.eq_ignore_ascii_case(name));
+        let node = membership.roster.node(name).or(outsider.as_ref());
         let node = node.ok_or_else(|| Refusal::Other(format!("no node with the name {name:?} has joined")))?;
         if node.name == self.local.name() {
             let remedy = "run `quorate operator raft transfer-leader` first";
@@ -259,6 +255,10 @@ impl Ca {
             let removed = leader.server.consensus.change_membership(MembershipChange::Remove(server.id)).await;
             removed.map_err(|error| Refusal::Other(error.to_string()))?;
         }
+        if let Some(outsider) = outsider.clone() {
+            // Only the removal of a node that is in the roster is recorded.
+            change(leader, RosterOperation::Join(outsider)).await?;
+        }
         change(leader, RosterOperation::Remove(node.id)).await?;
         if self.store.published().token(node.id).is_some() {
             commit(leader, AclOperation::Delete(AclId::Token(node.id))).await?;
@@ -267,21 +267,45 @@ impl Ca {
         Ok(())
     }
 
+    /// While the cluster is open: its members that have neither joined nor been removed, each under its node id.
+    pub(super) fn outsiders(&self, Membership { keys, roster, .. }: &Membership<'_>) -> Vec<JoinedNode> {
+        let (Rotation::Open, Some(pool), Some(server)) = (keys.rotation, &self.gossip, self.role.server()) else {
+            return Vec::new();
+        };
+        let members = pool.members().into_iter().map(|it| Member::from(&it)).filter(|it| it.presence != Presence::Left);
+        // A member that is no agent has no id.
+        let id = |member: &Member| member.id().unwrap_or_else(|| Secret::from(&*member.name).digest().id());
+        let in_pool = members.map(|it| (it.name.clone(), (id(&it), it.server().is_some())));
+        let in_raft = server.status().servers.into_iter().map(|it| (it.name, (it.id, true)));
+        let all = BTreeMap::from_iter(in_pool.chain(in_raft)).into_iter();
+        all.filter(|(name, (id, _))| roster.node(name).is_none() && !roster.revoked.contains(id))
+            .map(|(name, (id, is_server))| JoinedNode { id, name, is_server, joined_ms: 0, token: None })
+            .collect()
+    }
+
     pub(super) async fn overview(&self, wait: LeaderWait) -> Result<ClusterOverview, Refusal> {
         self.registrar(wait).await?;
         let state = self.store.snapshot();
         let membership = Membership::of(&state)?;
-        let behind = rotation::behind(&membership, self.pool()?);
-        let rotation = match membership.roster.removals > membership.keys.removals {
-            true => quorate_state::Rotation::Announced,
-            false => membership.keys.rotation,
+        let outsiders = self.outsiders(&membership).into_iter().map(|outsider| outsider.name);
+        let behind = outsiders.chain(rotation::behind(&membership, self.pool()?)).collect();
+        let rotation = match membership.keys.rotation {
+            Rotation::Complete if membership.roster.removals > membership.keys.removals => Rotation::Announced,
+            rotation => rotation,
         };
-        let mut roster = Roster::clone(membership.roster);
+        // That has secrets.
+        let mut roster = Roster { federation: None, ..Roster::clone(membership.roster) };
         roster.tokens.retain(|token| token.expires_ms > self.acl.now_ms());
         Ok(ClusterOverview { roster: roster.into(), rotation, behind })
     }
 }
 
-async fn change(leader: Leading<'_>, operation: RosterOperation) -> Result<(), Refusal> {
+pub(super) async fn change(leader: Leading<'_>, operation: RosterOperation) -> Result<(), Refusal> {
     leader.commit(&Operation::Roster(operation.into())).await.map(drop)
+}
+
+/// What it takes to answer DNS for all nodes and services.
+pub(super) fn dns_grants() -> Grants {
+    let template = TemplatedPolicy { template: "builtin/dns".to_owned(), ..TemplatedPolicy::default() };
+    Grants { templates: vec![template], ..Grants::default() }
 }

@@ -8,6 +8,9 @@
 //!
 //! Each step is a revision of the CA. Nodes fetch it from the leader, never through gossip, and then announce it in a tag.
 //! The next step follows when all live nodes have. One that has missed a step catches up when it enrols again.
+//!
+//! A cluster that is secured while it is in use takes the same steps, from its old gossip key or from none. The first one
+//! lasts until all members have joined. A rotation of all keys follows, since the first ones were in an open cluster's log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -100,16 +103,24 @@ impl Membership<'_> {
     fn advance(&self) -> BuiltInCa {
         let mut ca = self.ca.clone();
         let mut keys = self.keys.clone();
-        if keys.rotation == Rotation::Announced {
+        keys.rotation = match keys.rotation {
+            Rotation::Announced => Rotation::Switched,
+            Rotation::Open => Rotation::Closing,
+            Rotation::Closing => Rotation::Closed,
+            Rotation::Switched | Rotation::Closed | Rotation::Complete => Rotation::Complete,
+        };
+        if matches!(keys.rotation, Rotation::Switched | Rotation::Closing) {
             keys.gossip.rotate_right(1);
             keys.gossip.truncate(2);
-            keys.rotation = Rotation::Switched;
         } else {
             keys.gossip.truncate(1);
             ca.roots.truncate(1);
-            keys.rotation = Rotation::Complete;
         }
         BuiltInCa { revision: ca.revision + 1, cluster: Some(keys), ..ca }
+    }
+
+    pub(super) fn is_being_secured(&self) -> bool {
+        self.keys.rotation.is_open() || self.keys.rotation == Rotation::Closed
     }
 
     /// The keys that must be replaced without being asked for.
@@ -117,6 +128,7 @@ impl Membership<'_> {
         let needed_until_ms = issuing.validity(now_ms, issuing.root_lifetime / LAST_PART).end;
         let is_ending = self.ca.roots.first().is_none_or(|root| root.trusted_until_ms < needed_until_ms);
         match self.keys.removals {
+            _ if self.is_being_secured() => None,
             covered if is_ending || covered < self.roster.last_server_removal => Some(Scope::AllKeys),
             covered if covered < self.roster.removals => Some(Scope::GossipKey),
             _ => None,
@@ -130,8 +142,12 @@ impl Ca {
         let signer = self.registrar(wait).await?;
         // It fails only if the duty has taken a step meanwhile.
         loop {
-            let next =
-                Membership::of(&self.store.snapshot())?.announce(Scope::AllKeys, &self.local.host, signer.issuing);
+            let state = self.store.snapshot();
+            let membership = Membership::of(&state)?;
+            if membership.is_being_secured() {
+                return Err(Refusal::Other("the keys are replaced as soon as all members have joined".to_owned()));
+            }
+            let next = membership.announce(Scope::AllKeys, &self.local.host, signer.issuing);
             let operation = Operation::SetCa(next.map_err(not_made)?.into());
             if matches!(signer.leader.commit(&operation).await?, Response::Flag(true)) {
                 info!("replacing the cluster's CA and gossip key");
@@ -143,7 +159,7 @@ impl Ca {
 
 /// The leader's duty: takes away what removed nodes have, and moves a rotation on.
 pub(crate) struct Rotator {
-    pub(crate) host: Host,
+    pub(crate) ca: Arc<Ca>,
     pub(crate) issuing: Issuing,
 }
 
@@ -162,6 +178,11 @@ impl Duty for Rotator {
                 }
                 let Some(gossip) = leader.gossip() else { return };
                 let changes = changes.get_or_insert_with(|| gossip.changes());
+                // The wait for the nodes begins when the last member has joined.
+                if Membership::of(&state).is_ok_and(|membership| !self.ca.outsiders(&membership).is_empty()) {
+                    step.1 = Instant::now();
+                    continue;
+                }
                 let now = (*changes.borrow(), revision);
                 if std::mem::replace(&mut seen, now) != now {
                     forget_strangers(&state, gossip);
@@ -180,7 +201,10 @@ impl Duty for Rotator {
 
 /// Takes the nodes that were removed out of the pool, and so out of the catalog, once they can no longer gossip.
 fn forget_strangers(state: &State, gossip: &Gossip) {
-    let Ok(Membership { roster, .. }) = Membership::of(state) else { return };
+    let Ok(Membership { roster, keys, .. }) = Membership::of(state) else { return };
+    if keys.rotation.is_open() {
+        return;
+    }
     for member in gossip.members_where(|it| it.is_gone() && roster.node(it.name()).is_none()) {
         // It may have been forgotten meanwhile.
         let _ = gossip.force_leave(member.name(), true);
@@ -199,10 +223,8 @@ impl Rotator {
     }
 
     fn next_step(&self, membership: &Membership<'_>, gossip: &Gossip, waited: Duration) -> Option<BuiltInCa> {
-        if let Some(scope) = membership.due(self.host.wall.now_ms(), &self.issuing) {
-            info!(with_root = scope == Scope::AllKeys, "replacing the cluster's gossip key");
-            let next = membership.announce(scope, &self.host, &self.issuing);
-            return next.inspect_err(|error| warn!(%error, "can't make new keys for the cluster")).ok();
+        if let Some(scope) = membership.due(self.ca.local.host.wall.now_ms(), &self.issuing) {
+            return self.start(membership, scope);
         }
         if membership.keys.rotation == Rotation::Complete {
             return None;
@@ -212,6 +234,16 @@ impl Rotator {
             _ if waited < STEP_TIMEOUT => return None,
             [first, others @ ..] => warn!(node = first, others = others.len(), "replacing keys without these nodes"),
         }
+        if membership.keys.rotation == Rotation::Closed {
+            info!("all members have joined, and the cluster is closed to others");
+            return self.start(membership, Scope::AllKeys);
+        }
         Some(membership.advance())
+    }
+
+    fn start(&self, membership: &Membership<'_>, scope: Scope) -> Option<BuiltInCa> {
+        info!(with_root = scope == Scope::AllKeys, "replacing the cluster's gossip key");
+        let next = membership.announce(scope, &self.ca.local.host, &self.issuing);
+        next.inspect_err(|error| warn!(%error, "can't make new keys for the cluster")).ok()
     }
 }

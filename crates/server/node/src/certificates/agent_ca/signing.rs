@@ -46,8 +46,14 @@ impl Ca {
                 Reply::Grant(self.enrol(applicant, application, wait).await?.into())
             }
             CaRequest::Found(founding) => self.found(founding, wait).await.map(|()| Reply::Done)?,
-            CaRequest::CreateJoinToken(is_for_servers, lifetime, uses) => {
-                Reply::JoinToken(self.create_join_token(*is_for_servers, *lifetime, *uses, wait).await?.into())
+            CaRequest::CreateJoinToken(role, lifetime, uses) => {
+                Reply::JoinToken(self.create_join_token(role, *lifetime, *uses, wait).await?.into())
+            }
+            CaRequest::AdmitDatacenter(application) => {
+                Reply::FederationAccess(self.admit_datacenter(application, wait).await?.into())
+            }
+            CaRequest::ReportDatacenter(report) => {
+                Reply::FederationAccess(self.take_report(report, wait).await?.into())
             }
             CaRequest::RevokeJoinToken(id) => self.revoke_join_token(*id, wait).await.map(|()| Reply::Done)?,
             CaRequest::RemoveNode(name) => self.remove_node(name, wait).await.map(|()| Reply::Done)?,

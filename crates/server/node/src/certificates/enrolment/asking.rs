@@ -9,8 +9,8 @@ use std::time::Duration;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_peer::DialProblem;
-use quorate_protocol::{Applicant, BoxFuture, CaRequest, Caller, Grant, Refusal, message};
-use quorate_state::{FORMAT_OF_JOINING, Format};
+use quorate_protocol::{Applicant, Body, BoxFuture, CaRequest, Caller, Grant, Refusal, Reply, Request, message};
+use quorate_state::{FORMAT_OF_JOINING_LATER, Format};
 use tokio::time::sleep;
 
 use super::{Credential, Enrolment, Failure, files, grant};
@@ -72,7 +72,7 @@ impl Enrolment {
     fn first_request(&self, applicant: Applicant) -> Result<CaRequest, String> {
         match &self.credential {
             Credential::AgentToken => Ok(CaRequest::Sign(applicant)),
-            Credential::Joining(joiner) => Ok(CaRequest::Enrol(applicant, joiner.application())),
+            Credential::Joining(joiner) => Ok(CaRequest::Enrol(applicant, self.application(joiner))),
             Credential::IntroToken(token) => Ok(CaRequest::Introduce(applicant, token.clone())),
             Credential::IntroTokenFile(path) => {
                 let token = files::read(&*self.host.disk, path).and_then(|it| it.ok_or(io::ErrorKind::NotFound.into()));
@@ -121,7 +121,8 @@ impl Enrolment {
         greeted: &AtomicBool,
     ) -> Result<Decision, String> {
         if self.joiner().is_some() {
-            return self.join_at(address, request, greeted).await;
+            self.trust_pinned(address).await?;
+            return Ok(self.join_at(address, request, greeted).await?.and_then(grant));
         }
         let encoded = message::encode_request(&self.request(request.clone(), caller), FORMAT_OF_CERTIFICATES);
         let encoded = encoded.map_err(|error| error.to_string())?;
@@ -153,13 +154,18 @@ impl Enrolment {
     }
 
     /// Only a denial is the cluster's decision. A server that has no leader may be the only one without.
-    async fn join_at(&self, address: &str, request: &CaRequest, greeted: &AtomicBool) -> Result<Decision, String> {
-        self.trust_pinned(address).await?;
-        let encoded = message::encode_request(&self.request(request.clone(), &Caller::anonymous()), FORMAT_OF_JOINING);
+    pub(super) async fn join_at(
+        &self,
+        address: &str,
+        request: &CaRequest,
+        greeted: &AtomicBool,
+    ) -> Result<Result<Reply, Failure>, String> {
+        // The name in the server's certificate has shown its datacenter.
+        let encoded = message::encode_request(&Request::local(Body::Ca(request.clone())), FORMAT_OF_JOINING_LATER);
         let encoded = encoded.map_err(|error| error.to_string())?;
         let reply = quorate_peer::enrol(&self.host, &self.tls, address, &encoded, greeted).await;
         match message::decode_reply(&reply.map_err(|error| error.to_string())?).map_err(|error| error.to_string())? {
-            Ok(reply) => Ok(grant(reply)),
+            Ok(reply) => Ok(Ok(reply)),
             Err(denial @ Refusal::Denied(_)) => Ok(Err(Failure::Denied(denial.to_string()))),
             Err(refusal) => Err(format!("{address}: {refusal}")),
         }

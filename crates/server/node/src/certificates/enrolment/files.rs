@@ -14,8 +14,8 @@ const CERTIFICATE: &str = "agent.pem";
 const ROOTS: &str = "roots.pem";
 const MEMBERSHIP: &str = "cluster.json";
 const CONFIGURATION: &str = "auto-config.json";
-/// The most that is read of a file. The largest certificate has a quarter of that.
-const FILE_BYTES_MAX: usize = 64 << 10;
+/// The most that is read of a file. The largest lists the roots of all datacenters.
+const FILE_BYTES_MAX: usize = 4 << 20;
 
 /// The directory in which a client agent keeps what the servers have issued to it.
 #[derive(Clone, Debug, PartialEq, Eq)]

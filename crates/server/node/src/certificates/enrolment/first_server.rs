@@ -22,11 +22,13 @@ impl Enrolment {
     /// Whether this server is to make the cluster. If not, one runs at the addresses to join.
     pub(super) async fn is_first(&self, init: &Init) -> bool {
         // Without a secret that was shared in advance, nobody can be waiting.
-        let has_peers = init.secret.is_some() && !(self.servers.is_empty() && self.discovery.is_empty());
+        let has_peers =
+            init.secret.is_some() && self.in_use.is_none() && !(self.servers.is_empty() && self.discovery.is_empty());
         let needed = if has_peers { init.servers as usize / 2 } else { 0 };
         let mut looks = 0;
         loop {
             let mut addresses = self.servers.clone();
+            addresses.extend(self.in_use.iter().flat_map(|cluster| cluster.servers.clone()));
             for discovery in &self.discovery {
                 addresses.extend(discovery.addresses().await.unwrap_or_default().iter().map(SocketAddr::to_string));
             }

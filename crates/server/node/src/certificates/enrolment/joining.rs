@@ -1,4 +1,4 @@
-//! How a node makes a cluster, joins one with a token, and keeps up with its keys.
+//! How a node joins a cluster with a token, and keeps up with its keys.
 //!
 //! A node that has joined proves who it is with a credential that never expires, and recognises the servers by any root
 //! that it has known. So it comes back by itself after any time off. Servers have the CA's key and sign for themselves
@@ -11,26 +11,27 @@ use std::time::Duration;
 use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
 use quorate_ca::{InitSecret, Invitation, agents, cluster};
-use quorate_peer::OwnCertificate;
-use quorate_protocol::{Applicant, Application, Caller, ClusterAccess, Founding, Grant, calls};
-use quorate_state::{BuiltInCa, ClusterKeys, JoinToken, JoinedNode, Root, Secret};
+use quorate_gossip::keyring::Keyring;
+use quorate_peer::{Managed, OwnCertificate};
+use quorate_protocol::{Applicant, Application, Caller, Govern, Grant, calls};
+use quorate_state::Secret;
 use quorate_tls::Roots;
+use rustls::pki_types::CertificateDer;
 use tokio::time::{Instant, sleep};
-use tracing::{info, warn};
+use tracing::debug;
 use uuid::Uuid;
 
 use super::membership::Membership;
-use super::{Credential, Enrolment, Failure, PAUSE_MIN, Renewal, files};
+use super::{Credential, Enrolment, Failure, Renewal, files};
 use crate::certificates::agent_ca::Issuing;
-use crate::certificates::agent_ca::rotation::{self, REVISION_TAG};
-use crate::certificates::identities::Identities;
+use crate::certificates::agent_ca::rotation::REVISION_TAG;
 use crate::certificates::requester::Requester;
 use crate::local::Keyholder;
 use crate::membership::pool::join_once;
 use crate::routing::members::{Presence, claimants};
 
 /// How often a node looks for a new revision of the keys, and a server for removed nodes.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A node that has seen no other server for this long may have missed a gossip key.
 const ALONE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -52,6 +53,21 @@ pub struct Init {
     pub servers: u32,
     /// How long the first join tokens last.
     pub token_lifetime: Duration,
+    /// For a further datacenter: its join token, and the server ports of the primary.
+    pub primary: Option<(Invitation, Vec<String>)>,
+}
+
+/// A cluster that runs, and is about to be secured.
+#[derive(Clone, Debug, Default)]
+pub struct InUse {
+    /// Its id, if this node is a server.
+    pub id: Option<Uuid>,
+    /// The server ports of its other servers, if this node is one.
+    pub servers: Vec<String>,
+    /// Its gossip keys, if it has any.
+    pub gossip_keys: Keyring,
+    /// Whether its programs have ACL tokens already.
+    pub has_acls: bool,
 }
 
 /// A node's way into a cluster that is joined with tokens.
@@ -95,10 +111,9 @@ impl Joiner {
         }
     }
 
-    pub(super) fn application(&self) -> Application {
-        let join_token = self.invitation().map(|invitation| invitation.secret);
-        let Membership { credential, revision, .. } = self.membership();
-        Application { credential: credential.as_str().into(), is_server: self.is_server, join_token, revision }
+    /// The node's id in the roster.
+    pub(super) fn id(&self) -> Uuid {
+        Secret::from(&*self.membership().credential).digest().id()
     }
 
     fn sign_for_server(&self, host: &Host, mut applicant: Applicant, id: Uuid) -> Result<String, String> {
@@ -124,12 +139,29 @@ impl Keyholder for Joiner {
         let certificate = self.sign_for_server(host, applicant.clone(), id).ok()?;
         Some(Grant { token: None, access: Some(access), ..membership.regrant(certificate) })
     }
+
+    fn is_open(&self) -> bool {
+        self.membership.lock().or_abort().is_open
+    }
 }
 
 impl Enrolment {
     /// The node's way in, if its cluster is joined with tokens.
     pub fn joiner(&self) -> Option<&Joiner> {
         if let Credential::Joining(joiner) = &self.credential { Some(joiner) } else { None }
+    }
+
+    pub(super) fn application(&self, joiner: &Joiner) -> Application {
+        let Membership { credential, revision, .. } = joiner.membership();
+        let join_token = joiner.invitation().map(|invitation| invitation.secret);
+        let cluster = self.in_use.as_ref().and_then(|cluster| cluster.id).filter(|_| join_token.is_some());
+        Application {
+            credential: credential.as_str().into(),
+            is_server: joiner.is_server,
+            join_token,
+            revision,
+            cluster,
+        }
     }
 
     /// Joins or makes the cluster, or goes on with what was kept. Then the node has a certificate and the gossip keys.
@@ -146,11 +178,10 @@ impl Enrolment {
         let anybody = Caller::anonymous();
         match &joiner.entry {
             Some(Entry::Init(init)) if self.is_first(init).await => self.prepare_founding(joiner, init).await,
-            Some(Entry::Init(Init { secret: None, .. })) => {
-                Err("a cluster runs at the addresses to join already; join it with a join token instead of -init"
-                    .into())
+            Some(Entry::Init(init)) if init.secret.is_none() || self.in_use.is_some() => {
+                Err("a different server has made the cluster already; use a join token instead of -init".into())
             }
-            Some(_) if joiner.is_server => tokio::select! {
+            Some(_) if joiner.is_server && self.in_use.is_none() => tokio::select! {
                 obtained = self.obtain_first(&anybody) => obtained,
                 never = self.say_it_is_new(joiner) => match never {},
             },
@@ -165,7 +196,7 @@ impl Enrolment {
         Secret { exposed: quorate_base::hex(&bytes) }
     }
 
-    async fn remember(&self, joiner: &Joiner, membership: Membership) -> Result<(), Failure> {
+    pub(super) async fn remember(&self, joiner: &Joiner, membership: Membership) -> Result<(), Failure> {
         let disk = self.host.disk.clone();
         let files = self.files.clone();
         let saved = self.host.offload(move || membership.save(&*disk, &files).map(|()| membership)).await;
@@ -181,7 +212,7 @@ impl Enrolment {
     }
 
     /// A client agent starts with an expired certificate, since it has checks to run while the servers are away.
-    async fn resume(&self, joiner: &Joiner) -> Result<Renewal, Failure> {
+    pub(super) async fn resume(&self, joiner: &Joiner) -> Result<Renewal, Failure> {
         let Membership { node, datacenter, .. } = joiner.membership();
         if !node.eq_ignore_ascii_case(&self.names.node) || datacenter != self.datacenter {
             return Err(format!(
@@ -202,87 +233,13 @@ impl Enrolment {
         if kept.is_some_and(|own| self.present(&own).is_ok()) {
             return Ok(Renewal(0));
         }
-        self.trust(joiner, None, roots(&joiner.membership().roots))?;
+        self.trust(roots(&joiner.membership().roots), joiner.issuing.server_name(&self.datacenter))?;
         self.obtain_first(&Caller::anonymous()).await
-    }
-
-    /// Makes the cluster's keys. They enter the log when this server has one.
-    async fn prepare_founding(&self, joiner: &Joiner, init: &Init) -> Result<Renewal, Failure> {
-        let not_made = |error| format!("the cluster's CA can't be made: {error}");
-        let secret = init.secret.clone().map_or_else(InitSecret::generate, Ok).map_err(not_made)?;
-        let ca = rotation::first(&self.host, &joiner.issuing, secret.ca_key.clone()).map_err(not_made)?;
-        let ClusterKeys { chain, gossip: gossip_keys, .. } = ca.cluster.unwrap_or_default();
-        let access = ClusterAccess { chain, gossip_keys, ca_key: Some(ca.key), ..ClusterAccess::default() };
-        let grant = Grant { roots: ca.roots, ..joiner.membership().regrant(String::new()) };
-        let mut membership = joiner.membership().with(&grant, &access);
-        membership.founding = Some(secret.text().exposed.clone());
-        self.remember(joiner, membership).await?;
-        self.resume(joiner).await
-    }
-
-    /// On the first server, puts the cluster into the log. Returns its first secrets, unless that was done before.
-    ///
-    /// The secrets stay on disk until [`Self::founded`] is called, so a crash doesn't lose them.
-    pub async fn found(&self, identities: &Identities) -> Result<Option<InitSecret>, String> {
-        let Some(joiner) = self.joiner() else { return Ok(None) };
-        let membership = joiner.membership();
-        let Some(secret) = &membership.founding else { return Ok(None) };
-        let secret = secret.parse::<InitSecret>().map_err(|error| error.to_string())?;
-        let Some(Entry::Init(init)) = &joiner.entry else {
-            return Err("this server was interrupted while it made its cluster; start it with -init again".to_owned());
-        };
-        let founding = Box::new(self.founding(joiner, init, &secret));
-        let mut pause = PAUSE_MIN;
-        while let Err(refusal) = identities.node.call(calls::found_cluster(founding.clone()).by(Caller::itself())).await
-        {
-            warn!(%refusal, "the cluster is not made yet");
-            self.pause(&mut pause).await;
-        }
-        info!("made a new cluster");
-        Ok(Some(secret))
-    }
-
-    /// Forgets the init secret, after what follows from it has been handed out.
-    pub async fn founded(&self) -> Result<(), String> {
-        let Some(joiner) = self.joiner() else { return Ok(()) };
-        let mut membership = joiner.membership();
-        membership.founding = None;
-        self.remember(joiner, membership).await.map_err(|failure| failure.to_string())
-    }
-
-    fn founding(&self, joiner: &Joiner, init: &Init, secret: &InitSecret) -> Founding {
-        let membership = joiner.membership();
-        let now_ms = self.host.wall.now_ms();
-        let root = |certificate: &String| {
-            let end_ms = quorate_ca::Certificate::read(certificate).map_or(0, |root| root.valid_ms.end);
-            Root { certificate: certificate.clone(), trusted_until_ms: end_ms }
-        };
-        let gossip = membership.gossip_keys.iter().map(|key| key.as_str().into()).collect();
-        let ca = BuiltInCa {
-            roots: membership.roots.iter().map(root).collect(),
-            key: secret.ca_key.clone(),
-            revision: 0,
-            cluster: Some(ClusterKeys { chain: membership.chain, gossip, ..ClusterKeys::default() }),
-        };
-        let token = |is_for_servers: bool| JoinToken {
-            id: secret.invitation(is_for_servers).id(),
-            is_for_servers,
-            expires_ms: now_ms + init.token_lifetime.as_millis() as u64,
-            uses_left: is_for_servers.then(|| init.servers.saturating_sub(1)),
-        };
-        let id = joiner.application().credential.digest().id();
-        Founding {
-            ca,
-            node: JoinedNode { id, name: self.names.node.clone(), is_server: true, joined_ms: now_ms, token: None },
-            tokens: [true, false].map(token).into(),
-            management_token: secret.management_token(),
-        }
     }
 
     /// A certificate for a server from its own copy of the CA's key.
     pub(super) fn sign_itself(&self, joiner: &Joiner, applicant: Applicant) -> Result<Grant, Failure> {
-        let id = joiner.application().credential.digest().id();
-        Ok(joiner.membership().regrant(joiner.sign_for_server(&self.host, applicant, id)?))
+        Ok(joiner.membership().regrant(joiner.sign_for_server(&self.host, applicant, joiner.id())?))
     }
 
     /// Before a node shows its join token at an address, trusts the CA there if the token pins it.
@@ -290,21 +247,44 @@ impl Enrolment {
         let Some((joiner, invitation)) = self.joiner().and_then(|it| Some((it, it.invitation()?))) else {
             return Ok(());
         };
+        let (pinned, _) = self.pinned_at(address, &invitation).await?;
+        self.trust(pinned, joiner.issuing.server_name(&self.datacenter))
+    }
+
+    /// Before a datacenter shows its join token, trusts the primary. Its name is in the certificates of its servers.
+    pub(super) async fn trust_primary(&self, address: &str, invitation: &Invitation) -> Result<(), String> {
+        let (pinned, own) = self.pinned_at(address, invitation).await?;
+        let domain = self.joiner().map_or("", |joiner| &joiner.issuing.domain);
+        let name = cluster::server_name_of(&own, domain);
+        self.trust(pinned, name.ok_or_else(|| format!("{address} is not a server in the domain {domain:?}"))?)
+    }
+
+    /// The roots at an address that a token pins, and the certificate that is shown with them.
+    async fn pinned_at(&self, address: &str, token: &Invitation) -> Result<(Roots, CertificateDer<'static>), String> {
         let chain = quorate_peer::certificates_at(&self.host, &self.tls, address).await.map_err(|it| it.to_string())?;
-        let pinned = Roots::from_iter(chain.into_iter().filter(|certificate| invitation.pins(certificate)));
-        if pinned.is_empty() {
-            return Err(format!("{address} is not a server of the cluster that the join token is for"));
-        }
-        self.trust(joiner, None, pinned)
+        let pinned = Roots::from_iter(chain.iter().filter(|certificate| token.pins(certificate)).cloned());
+        let own = chain.into_iter().next().filter(|_| !pinned.is_empty());
+        let own = own.ok_or_else(|| format!("{address} is not a server of the cluster that the join token is for"))?;
+        Ok((pinned, own))
+    }
+
+    /// Trusts these roots, for a node that has no certificate to present.
+    fn trust(&self, authorities: Roots, server_name: String) -> Result<(), String> {
+        self.tls.manage(Managed { authorities, server_name, ..Managed::default() }).map_err(|error| error.to_string())
     }
 
     /// Presents a certificate, and trusts the roots that were saved.
     pub(super) fn manage(&self, joiner: &Joiner, own: OwnCertificate) -> Result<(), String> {
-        self.trust(joiner, Some(own), roots(&joiner.membership().roots))
-    }
-
-    fn trust(&self, joiner: &Joiner, own: Option<OwnCertificate>, roots: Roots) -> Result<(), String> {
-        self.tls.manage(own, roots, joiner.issuing.server_name(&self.datacenter)).map_err(|error| error.to_string())
+        let Membership { roots: saved, federation, is_open, .. } = joiner.membership();
+        let others = federation.iter().flat_map(|it| &it.datacenters).filter(|(name, _)| **name != self.datacenter);
+        let managed = Managed {
+            own: Some(own),
+            authorities: roots(&saved),
+            server_name: joiner.issuing.server_name(&self.datacenter),
+            remote_authorities: others.map(|(name, other)| (name.clone(), roots(&other.roots))).collect(),
+            is_open,
+        };
+        self.tls.manage(managed).map_err(|error| error.to_string())
     }
 
     /// Has the node's pools use the keys that were saved. If it has lost the others, it joins them again.
@@ -312,7 +292,10 @@ impl Enrolment {
         let Some((joiner, gossip)) = self.joiner().zip(node.gossip.as_ref()) else { return };
         let membership = joiner.membership();
         if let Some(use_keys) = node.local.use_keys.get() {
-            use_keys(membership.revision, &membership.keyring());
+            use_keys(membership.revision, &membership.keyring(), membership.federation.as_ref());
+        }
+        if let Some(access) = &membership.federation {
+            node.acl.tokens.set_issued_for_replication(&access.replication_token);
         }
         if is_alone(node, &membership) {
             join_once(&self.host, gossip, &membership.members).await;
@@ -337,18 +320,20 @@ impl Enrolment {
                 newest = live.filter_map(|server| server.tags.get(REVISION_TAG)?.parse().ok()).fold(newest, u64::max);
                 alone_since = is_alone(node, &membership).then(|| alone_since.unwrap_or_else(Instant::now));
             }
-            if newest > membership.revision || alone_since.is_some_and(|since| since.elapsed() > ALONE_TIMEOUT) {
+            let access = node.store.published().roster().and_then(|roster| roster.federation.clone());
+            let has_news = newest > membership.revision || access.is_some() && access != membership.federation;
+            if has_news || alone_since.is_some_and(|since| since.elapsed() > ALONE_TIMEOUT) {
                 return;
             }
             sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// On a server, shuts out the nodes that were removed. It never ends.
-    pub(super) async fn follow_removals(&self, node: &Requester) {
-        if !self.joiner().is_some_and(|joiner| joiner.is_server) {
+    /// On a server, shuts out the nodes that were removed, and sees to a leader that admits others. It never ends.
+    pub(super) async fn follow_roster(&self, node: &Requester) {
+        let Some(joiner) = self.joiner().filter(|joiner| joiner.is_server) else {
             return std::future::pending().await;
-        }
+        };
         let mut seen = 0;
         loop {
             if let Some(roster) = node.store.published().roster().filter(|roster| roster.removals != seen).cloned() {
@@ -356,7 +341,24 @@ impl Enrolment {
                 self.tls
                     .revoke(Box::new(move |it| cluster::node_of(it).is_some_and(|id| roster.revoked.contains(&id))));
             }
+            if joiner.is_open() {
+                lead_if_open(node).await;
+            }
             sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+/// Takes over from a leader that has not joined, and so can admit nobody.
+pub(super) async fn lead_if_open(node: &Requester) {
+    let Some(server) = node.role.server().filter(|server| server.shown.has_caught_up()) else { return };
+    let Some(leader) = server.status().servers.into_iter().find(|it| it.leader && it.id != node.local.id) else {
+        return;
+    };
+    if node.store.published().roster().is_none_or(|roster| roster.node(&leader.name).is_none()) {
+        let transfer = calls::govern(Govern::TransferLeadership(Some(node.local.id))).by(Caller::itself());
+        if let Err(refusal) = node.call(transfer).await {
+            debug!(%refusal, "can't take over from a leader that has not joined");
         }
     }
 }
@@ -369,6 +371,6 @@ fn is_alone(node: &Requester, membership: &Membership) -> bool {
         && !claimants(gossip).any(|server| server.presence == Presence::Alive && *server.name != **gossip.name())
 }
 
-fn roots(pems: &[String]) -> Roots {
+fn roots<T: FromIterator<CertificateDer<'static>>>(pems: &[String]) -> T {
     pems.iter().filter_map(|root| agents::decode(root)).collect()
 }

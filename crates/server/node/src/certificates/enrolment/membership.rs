@@ -1,16 +1,17 @@
 //! The file in which a node keeps what it needs to belong to a cluster that it has joined with a token.
 
 use std::io;
+use std::sync::Arc;
 
 use quorate_base::Disk;
-use quorate_gossip::keyring::{Key, Keyring};
+use quorate_gossip::keyring::Keyring;
 use quorate_protocol::{ClusterAccess, Grant};
-use quorate_state::{Root, Secret};
+use quorate_state::{FederationAccess, Root, Secret};
 use serde::{Deserialize, Serialize};
 
 use super::files::{self, IssuedFiles};
 
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
 
 /// The content of the file. It has no `Debug`, because most of it is secret.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -34,6 +35,40 @@ pub struct Membership {
     pub(super) server_ids: Vec<String>,
     pub(super) servers: Vec<String>,
     pub(super) members: Vec<String>,
+    /// Since version 2.
+    #[serde(default)]
+    pub(super) is_open: bool,
+    /// Since version 2.
+    #[serde(default, with = "as_record")]
+    pub(super) federation: Option<Arc<FederationAccess>>,
+}
+
+/// Stores the access to other datacenters as the log does, in base64.
+mod as_record {
+    use std::sync::Arc;
+
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD;
+    use quorate_protocol::codec;
+    use quorate_state::{FORMAT_OF_JOINING_LATER, FederationAccess, Record, Roster};
+    use serde::{Deserialize as _, Deserializer, Serializer, de, ser};
+
+    type Access = Option<Arc<FederationAccess>>;
+
+    pub(super) fn serialize<S: Serializer>(access: &Access, serializer: S) -> Result<S::Ok, S::Error> {
+        let record = Record::Roster(Roster { federation: access.clone(), ..Roster::default() }.into());
+        let mut bytes = Vec::new();
+        codec::encode_record(&record, FORMAT_OF_JOINING_LATER, &mut bytes).map_err(ser::Error::custom)?;
+        serializer.serialize_str(&STANDARD.encode(bytes))
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Access, D::Error> {
+        let bytes = STANDARD.decode(String::deserialize(deserializer)?).map_err(de::Error::custom)?;
+        match codec::decode_record(&bytes, FORMAT_OF_JOINING_LATER).map_err(de::Error::custom)? {
+            Record::Roster(roster) => Ok(roster.federation.clone()),
+            _ => Err(de::Error::custom("a record of the wrong kind")),
+        }
+    }
 }
 
 impl Membership {
@@ -46,7 +81,7 @@ impl Membership {
         let Some(text) = files::read(disk, &files.membership())? else { return Ok(None) };
         // The parser's message might quote a secret.
         match quorate_json::from_str::<Self>(&text.exposed) {
-            Ok(membership) if membership.version == VERSION => Ok(Some(membership)),
+            Ok(kept) if (1..=VERSION).contains(&kept.version) => Ok(Some(Self { version: VERSION, ..kept })),
             _ => Err(io::Error::new(io::ErrorKind::InvalidData, "cluster.json is damaged, or of a later release")),
         }
     }
@@ -72,12 +107,24 @@ impl Membership {
 
     /// The gossip keys.
     pub fn keyring(&self) -> Keyring {
-        Keyring::of(&Vec::from_iter(self.gossip_keys.iter().filter_map(|key| Key::from_base64(key).ok())))
+        Keyring::in_rotation(self.gossip_keys.iter().map(String::as_str))
+    }
+
+    /// Whether nodes that have not joined still get into the cluster.
+    pub fn is_open(&self) -> bool {
+        self.is_open
+    }
+
+    /// On a server, the datacenter that was the primary when it last heard, if there are several.
+    pub fn primary(&self) -> Option<&str> {
+        self.federation.as_ref().map(|access| &*access.primary)
     }
 
     /// The same node, with what it has been granted.
     pub(super) fn with(&self, grant: &Grant, access: &ClusterAccess) -> Self {
         let exposed = |secret: &Secret| secret.exposed.clone();
+        // One without a version lists only the primary.
+        let is_complete = |new: &Arc<FederationAccess>| !new.version.is_nil() || self.federation.is_none();
         Self {
             revision: access.revision,
             roots: grant.roots.iter().map(|root| root.certificate.clone()).collect(),
@@ -88,6 +135,8 @@ impl Membership {
             server_ids: access.server_ids.iter().map(ToString::to_string).collect(),
             servers: access.servers.clone(),
             members: access.members.clone(),
+            is_open: access.is_open,
+            federation: access.federation.clone().filter(is_complete).or_else(|| self.federation.clone()),
             ..self.clone()
         }
     }
@@ -102,6 +151,8 @@ impl Membership {
             server_ids: self.server_ids.iter().filter_map(|id| id.parse().ok()).collect(),
             servers: self.servers.clone(),
             members: self.members.clone(),
+            is_open: self.is_open,
+            federation: self.federation.clone(),
         }
     }
 

@@ -10,6 +10,7 @@
 mod asking;
 mod files;
 mod first_server;
+mod founding;
 mod inherited;
 mod joining;
 mod membership;
@@ -30,7 +31,7 @@ use tracing::{info, warn};
 
 pub use self::asking::FallbackRegistrar;
 pub use self::files::IssuedFiles;
-pub use self::joining::{Entry, Init, Joiner};
+pub use self::joining::{Entry, InUse, Init, Joiner};
 pub use self::membership::Membership;
 use crate::acl::AgentToken;
 use crate::certificates::identities::Identities;
@@ -68,6 +69,8 @@ pub struct Enrolment {
     pub credential: Credential,
     /// Where the certificate is kept.
     pub files: IssuedFiles,
+    /// The cluster in which a node that joins with a token has run so far, if any.
+    pub in_use: Option<InUse>,
 }
 
 /// What an agent shows for its first certificate.
@@ -155,7 +158,7 @@ impl Enrolment {
         if let Credential::Joining(joiner) = &self.credential {
             identities.node.local.joiner.get_or_init(|| joiner.clone());
         }
-        tokio::join!(self.keep_renewing(&identities, due, renewed), self.follow_removals(&identities.node));
+        tokio::join!(self.keep_renewing(&identities, due, renewed), self.follow_roster(&identities.node));
     }
 
     async fn keep_renewing(&self, identities: &Identities, mut due: Renewal, renewed: impl Fn(&Grant)) {
@@ -234,7 +237,7 @@ impl Enrolment {
         let agent = node.acl.tokens.for_use(AgentToken::Agent);
         let request = match self.joiner() {
             Some(joiner) => {
-                self.request(CaRequest::Enrol(applicant.clone(), joiner.application()), &Caller::anonymous())
+                self.request(CaRequest::Enrol(applicant.clone(), self.application(joiner)), &Caller::anonymous())
             }
             None => self.request(CaRequest::Sign(applicant.clone()), &agent),
         };

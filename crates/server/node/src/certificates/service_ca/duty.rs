@@ -11,7 +11,6 @@ use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use super::{CREATION_WAIT, ServiceIssuer, refused};
-use crate::acl::AgentToken;
 use crate::leader::{Duty, Leader};
 
 /// The pauses after failures grow from the first to the second.
@@ -163,7 +162,7 @@ impl ServiceIssuer {
     async fn request_intermediate(&self, primary: &str, key: &Key) -> Result<String, Refusal> {
         let sign =
             calls::sign_intermediate(self.local.datacenter.clone(), key.public.clone(), LocalKey(key.pem.clone()));
-        let sign = sign.by(self.acl.tokens.get(AgentToken::Replication)).to(primary);
+        let sign = sign.by(self.acl.tokens.replication()).to(primary);
         self.datacenters.call(sign).await.map_err(|refusal| match refusal {
             Refusal::Denied(reason) => Refusal::Denied(reason.reworded(|it| format!("acl.tokens.replication: {it}"))),
             other => other,

@@ -14,9 +14,10 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use quorate_gossip::Gossip;
+use quorate_gossip::keyring::Keyring;
 use quorate_protocol::Refusal;
 use quorate_protocol::tags::FEDERATION;
-use quorate_state::Federation;
+use quorate_state::{Federation, FederationAccess, RemoteServer};
 use tokio::sync::{mpsc, oneshot, watch};
 use uuid::Uuid;
 
@@ -44,6 +45,8 @@ pub struct Wan {
     /// The servers from before a restart whose datacenter has not been in the pool since. They count as failed.
     /// While this server waits for a migration: those that it sees from outside.
     remembered: ArcSwap<Vec<Member>>,
+    /// The datacenters that have joined with tokens. They have a link even if this server has missed the pool's key.
+    joined: ArcSwapOption<FederationAccess>,
     context: Arc<Context>,
     /// Asks the task to bring the links up to date.
     refreshes: mpsc::Sender<oneshot::Sender<()>>,
@@ -61,7 +64,7 @@ impl Wan {
     ) -> Arc<Self> {
         let remembered = ArcSwap::from_pointee(remembered);
         let (refreshes, mut wanted) = mpsc::channel::<oneshot::Sender<()>>(1);
-        let (links, federation, merged, is_stopped) = Default::default();
+        let (links, federation, merged, joined, is_stopped) = Default::default();
         let mut changes = gossip.changes();
         let context = Arc::new(context);
         let gossip = ArcSwap::from_pointee(gossip);
@@ -73,6 +76,7 @@ impl Wan {
             federation,
             merged,
             remembered,
+            joined,
             context,
             refreshes,
             is_stopped,
@@ -126,6 +130,32 @@ impl Wan {
         self.refresh().await;
     }
 
+    /// In a cluster that is joined with tokens: uses the primary's gossip keys, or else this datacenter's own.
+    pub(crate) fn use_keys(&self, own: &Keyring, access: Option<&Arc<FederationAccess>>) {
+        let shared = access.map(|access| Keyring::in_rotation(access.gossip_keys.iter().map(|key| &*key.exposed)));
+        self.gossip().replace_keys(shared.unwrap_or_else(|| own.clone()));
+        if self.joined.swap(access.cloned()).as_ref() != access {
+            // If the queue is full, the links are about to be updated anyway.
+            let _ = self.refreshes.try_send(oneshot::channel().0);
+        }
+    }
+
+    /// The other datacenters that have joined with tokens, and their servers.
+    fn joined(&self) -> Vec<(String, Vec<RemoteServer>)> {
+        let access = self.joined.load_full().unwrap_or_default();
+        let others =
+            access.datacenters.iter().filter(|(name, _)| *name != self.datacenter() && !self.has_removed(name));
+        others.filter(|(_, it)| !it.is_removed).map(|(name, it)| (name.clone(), it.servers.clone())).collect()
+    }
+
+    /// The gossip addresses of those datacenters that have no live member in the pool.
+    pub(crate) fn absent(&self) -> Vec<String> {
+        let live = self.members().filter(|it| it.presence == Presence::Alive);
+        let present = BTreeSet::from_iter(live.map(|it| it.datacenter().to_owned()));
+        let absent = self.joined().into_iter().filter(|(name, _)| !present.contains(name));
+        absent.flat_map(|(_, servers)| servers).map(|server| server.member).collect()
+    }
+
     /// Waits until there is a link for each datacenter in the pool, and for no other.
     pub(crate) async fn refresh(&self) {
         let (asker, done) = oneshot::channel();
@@ -164,7 +194,10 @@ impl Wan {
             found.entry(member.datacenter().to_owned()).or_default().push(member);
         }
         let found = found.into_iter().map(|(name, all)| (name, Remote::all_among(all, self.context.format_newest)));
-        found.filter(|(_, servers)| !servers.is_empty()).collect()
+        let joined = self.joined().into_iter().map(|(name, all)| (name, all.into_iter().map(Remote::joined).collect()));
+        // What the pool says is more recent, and so comes last.
+        let all = joined.chain(found).filter(|(_, servers): &(_, Vec<_>)| !servers.is_empty());
+        BTreeMap::from_iter(all).into_iter().collect()
     }
 
     /// The members of other datacenters that have not left.

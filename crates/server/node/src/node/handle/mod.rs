@@ -53,7 +53,7 @@ impl Handle {
 
     /// Answers another node's encoded request.
     pub fn serve_bytes<'a>(&'a self, request: &'a [u8], from: Asker) -> BoxFuture<'a, Bytes> {
-        Box::pin(serve_bytes(&self.0, request, from))
+        Box::pin(serve_bytes(&self.0, request, from, self.0.local.datacenter()))
     }
 
     /// Commits an operation and gives the state's answer. For callers inside the node and for tests of it.

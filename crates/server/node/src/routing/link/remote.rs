@@ -1,7 +1,7 @@
 //! The servers of a different datacenter: Quorate's, or those that take an adapter.
 
 use quorate_peer::Target;
-use quorate_state::Format;
+use quorate_state::{FORMAT_OF_JOINING_LATER, Format, RemoteServer};
 
 use crate::routing::members::{Member, Presence};
 
@@ -25,6 +25,11 @@ impl Remote {
         members.sort_by_key(|member| (member.id(), member.presence != Presence::Alive));
         members.dedup_by_key(|member| member.id());
         members.iter().filter_map(|member| Self::of(member, format_newest)).collect()
+    }
+
+    /// A server of a datacenter that has joined with a token.
+    pub(crate) fn joined(RemoteServer { id, address, .. }: RemoteServer) -> Self {
+        Self::Own(Target { id, name: None, address }, FORMAT_OF_JOINING_LATER)
     }
 
     fn of(member: &Member, format_newest: Format) -> Option<Self> {

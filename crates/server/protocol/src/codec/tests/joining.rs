@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_state::{
-    BuiltInCa, ClusterKeys, JoinToken, JoinedNode, Operation, Record, Roster, RosterOperation, Rotation,
+    BuiltInCa, ClusterKeys, JoinRole, JoinToken, JoinedNode, Operation, Record, Roster, RosterOperation, Rotation,
 };
 use uuid::Uuid;
 
@@ -12,11 +12,11 @@ use crate::{
     LocalKey, NewJoinToken, Reply,
 };
 
-fn token() -> JoinToken {
-    JoinToken { id: Uuid::from_u128(1), is_for_servers: true, expires_ms: 300, uses_left: Some(2) }
+pub(super) fn token() -> JoinToken {
+    JoinToken { id: Uuid::from_u128(1), role: JoinRole::Server, expires_ms: 300, uses_left: Some(2) }
 }
 
-fn node() -> JoinedNode {
+pub(super) fn node() -> JoinedNode {
     JoinedNode {
         id: Uuid::from_u128(2),
         name: "Node-1".into(),
@@ -26,17 +26,18 @@ fn node() -> JoinedNode {
     }
 }
 
-fn roster() -> Roster {
+pub(super) fn roster() -> Roster {
     Roster {
-        tokens: vec![token(), JoinToken { is_for_servers: false, uses_left: None, ..token() }],
+        tokens: vec![token(), JoinToken { role: JoinRole::Client, uses_left: None, ..token() }],
         nodes: [("node-1".to_owned(), node())].into(),
         revoked: vec![Uuid::from_u128(3)],
         removals: 5,
         last_server_removal: 4,
+        federation: None,
     }
 }
 
-fn ca(rotation: Rotation) -> BuiltInCa {
+pub(super) fn ca(rotation: Rotation) -> BuiltInCa {
     let keys = ClusterKeys { chain: vec!["chain".into()], gossip: vec!["sesame".into()], rotation, removals: 5 };
     BuiltInCa { cluster: Some(keys), ..super::added::ca() }
 }
@@ -60,14 +61,25 @@ pub(super) fn records() -> Vec<(&'static str, Record)> {
 pub(crate) fn requests() -> Vec<(String, Body)> {
     let names = CertificateNames { node: node().name, ..CertificateNames::default() };
     let applicant = Applicant { names, public_key: b"key"[..].into(), private_key: LocalKey::default() };
-    let application =
-        Application { credential: "sesame".into(), is_server: true, join_token: Some("sesame".into()), revision: 1 };
-    let founding =
-        Founding { ca: ca(Rotation::Complete), node: node(), tokens: vec![token()], management_token: "sesame".into() };
+    let application = Application {
+        credential: "sesame".into(),
+        is_server: true,
+        join_token: Some("sesame".into()),
+        revision: 1,
+        cluster: None,
+    };
+    let founding = Founding {
+        ca: ca(Rotation::Complete),
+        node: node(),
+        tokens: vec![token()],
+        management_token: "sesame".into(),
+        federation: None,
+        admits_anonymous: false,
+    };
     let requests = [
         ("enrol", CaRequest::Enrol(applicant, application)),
         ("found", CaRequest::Found(founding.into())),
-        ("create-join-token", CaRequest::CreateJoinToken(true, Duration::from_secs(300), Some(2))),
+        ("create-join-token", CaRequest::CreateJoinToken(JoinRole::Server, Duration::from_secs(300), Some(2))),
         ("revoke-join-token", CaRequest::RevokeJoinToken(token().id)),
         ("remove-node", CaRequest::RemoveNode(node().name)),
         ("cluster-overview", CaRequest::Overview),
@@ -85,6 +97,7 @@ pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
         server_ids: vec![node().id],
         servers: vec!["10.0.0.1:8300".into()],
         members: members.clone(),
+        ..ClusterAccess::default()
     });
     let roots = super::added::ca().roots;
     let grant = Grant { certificate: "leaf".into(), roots, configuration: None, token: Some("sesame".into()), access };

@@ -153,6 +153,9 @@ impl Operation {
 
     /// Adds the answers that follow from its parameters.
     pub(super) fn completed(mut self) -> Self {
+        for name in self.path.split('{').skip(1).filter_map(|rest| rest.split('}').next()) {
+            assert!(self.parameters.iter().any(|it| it.name == name), "{} doesn't describe {{{name}}}", self.path);
+        }
         if self.verb().takes.find(b"filter").is_some() {
             self = self.fails(500, "The filter is invalid.");
         }

@@ -213,8 +213,8 @@ impl WanMember {
         }
     }
 
-    /// Exchanges members with the servers that gossip has lost: those from before the restart, and during a merge those
-    /// whose new tags came before this server knew of it.
+    /// Exchanges members with the servers that gossip has lost: those from before the restart, those of datacenters that
+    /// have joined with tokens, and during a merge those whose new tags came before this server knew of it.
     async fn reconnect(&self, store: &Store) {
         const PAUSE_MIN: Duration = Duration::from_millis(250);
         let started = Instant::now();
@@ -230,7 +230,8 @@ impl WanMember {
                 .remembered()
                 .into_iter()
                 .chain(merges_into.into_iter().flat_map(|id| self.wan.not_announcing(id)));
-            let addresses: Vec<String> = lost.map(|member| member.address.to_string()).collect();
+            let addresses: Vec<String> =
+                lost.map(|member| member.address.to_string()).chain(self.wan.absent()).collect();
             join_once(&self.host, &self.wan.gossip(), &addresses).await;
             sleep(PAUSE_MIN).await;
             pause =

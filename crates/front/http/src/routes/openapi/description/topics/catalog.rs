@@ -59,7 +59,8 @@ fn services() -> Vec<Operation> {
             .needs("`mesh:write`.")
             .body(request::<ManualIps>())
             .answers(answer::<ManualIpsSet>(), "Whether the service was found, and who has lost an address.")
-            .fails(400, "An address is invalid."),
+            .fails(400, "An address is invalid.")
+            .fails(500, "The servers lack `connect.enabled`."),
     ]
 }
 

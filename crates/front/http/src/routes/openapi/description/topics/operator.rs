@@ -112,9 +112,11 @@ fn joining() -> Vec<Operation> {
             .answers(answer::<NewTokenView>(), "The token."),
         delete("/v1/operator/cluster/token/{id}", "revoke_join_token", "Revoke a join token")
             .about("The nodes that have used it stay.")
+            .path("id", id(), "The token's `ID`.")
             .answers_empty(200, "It is revoked."),
         delete("/v1/operator/cluster/node/{node}", "remove_joined_node", "Remove a node")
             .about("Its certificate and its token stop working at once. Then the keys that it knows are replaced.")
+            .path("node", text(), "The node's name.")
             .answers_empty(200, "It is removed."),
     ];
     operations

@@ -1,0 +1,92 @@
+//! The leader makes its cluster one that nodes join with tokens. That cluster is new, or is in use and open.
+
+use quorate_protocol::{Founding, Refusal};
+use quorate_state::{
+    ANONYMOUS_TOKEN, AclEntry, AclOperation, BuiltInCa, FORMAT_OF_JOINING_LATER, Federate, Link, Operation, Policy,
+    RosterOperation, Token,
+};
+use uuid::Uuid;
+
+use super::Ca;
+use super::membership::Membership;
+use super::roster::change;
+use crate::acl::commit;
+use crate::routing::LeaderWait;
+use crate::server::Leading;
+
+/// The policy with which programs keep working without a token, after their cluster was secured.
+pub const OPEN_POLICY: &str = "open-access";
+
+impl Ca {
+    /// Each step may be repeated. The last one makes the cluster, so an interruption leaves none half made. After a denial,
+    /// asking again won't help.
+    pub(super) async fn found(&self, founding: &Founding, wait: LeaderWait) -> Result<(), Refusal> {
+        let leader = self.registrar(wait).await?.leader;
+        let state = self.store.snapshot();
+        if let Ok(Membership { roster, .. }) = Membership::of(&state) {
+            let is_ours = roster.node(&founding.node.name).is_some_and(|node| node.id == founding.node.id);
+            return is_ours
+                .ok_or_else(|| Refusal::denied("a different server has made the cluster; join with a token"));
+        }
+        if founding.federation.is_none() && state.federation().is_some() {
+            return Err(Refusal::denied("this cluster is in a federation, which has to be secured by hand"));
+        }
+        if founding.ca.cluster.as_ref().is_some_and(|keys| keys.rotation.is_open()) {
+            match leader.commit(&Operation::ActivateFormat(FORMAT_OF_JOINING_LATER)).await {
+                Err(Refusal::Other(reason)) => return Err(Refusal::denied(reason)),
+                activated => activated?,
+            };
+        }
+        change(leader, RosterOperation::Join(founding.node.clone())).await?;
+        for token in &founding.tokens {
+            change(leader, RosterOperation::AddToken(token.clone(), 0)).await?;
+        }
+        match founding.federation.clone() {
+            Some(access) => {
+                let replaces = state.roster().and_then(|roster| roster.federation.as_ref()).map(|old| old.version);
+                let federate = Federate { replaces, access, token: None, is_removal: false };
+                change(leader, RosterOperation::Federate(federate)).await?;
+            }
+            None => self.create_first_token(leader, founding).await?,
+        }
+        if founding.admits_anonymous {
+            self.admit_anonymous(leader).await?;
+        }
+        let ca = BuiltInCa { revision: state.ca().map_or(0, |old| old.revision) + 1, ..founding.ca.clone() };
+        leader.commit(&Operation::SetCa(ca.into())).await?;
+        Membership::of(&self.store.published()).map(drop)
+    }
+
+    async fn create_first_token(&self, leader: Leading<'_>, founding: &Founding) -> Result<(), Refusal> {
+        let state = self.store.snapshot();
+        if state.token_by_secret(&founding.management_token.digest()).is_some() {
+            return Ok(());
+        }
+        let token = self.acl.management_token(founding.management_token.clone(), "First management token");
+        let operation = match state.bootstrapped() {
+            None => AclOperation::Bootstrap(token, None),
+            Some(_) => AclOperation::Create(AclEntry::Token(token)),
+        };
+        commit(leader, operation).await.map(drop)
+    }
+
+    /// Lets requests without a token do all that they could without ACLs.
+    async fn admit_anonymous(&self, leader: Leading<'_>) -> Result<(), Refusal> {
+        const ID: Uuid = Uuid::from_u128(0x6f70_656e_2d61_4363_a573_7300_0000_0001);
+        let state = self.store.snapshot();
+        if state.policy(ID).is_none() {
+            let policy = Policy {
+                id: ID,
+                name: OPEN_POLICY.to_owned(),
+                description: "Lets programs work without a token, as before; delete it when all have one".to_owned(),
+                rules: quorate_acl::open_rules().into(),
+                ..Policy::default()
+            };
+            commit(leader, AclOperation::Create(AclEntry::Policy(policy.into()))).await?;
+        }
+        let anonymous = state.token(ANONYMOUS_TOKEN).ok_or_else(|| Refusal::Other("ACLs are not set up yet".into()))?;
+        let mut anonymous = Token::clone(anonymous);
+        anonymous.grants.policies.push(Link::to(ID));
+        commit(leader, AclOperation::Update(AclEntry::Token(anonymous.into()))).await.map(drop)
+    }
+}
