@@ -1,4 +1,4 @@
-# Three servers on one machine, without ACLs or TLS. See docs/operating/containers.md.
+# Three servers on one machine, with TLS, a gossip key and ACLs that deny. See docs/operating/containers.md.
 name: quorate
 
 x-server: &server
@@ -8,15 +8,17 @@ x-server: &server
   command:
     - agent
     - -server
-    - -insecure
-    - -bootstrap-expect=3
+    - -hcl=init { node = "server-1" }
     - -client=0.0.0.0
+    # Plain HTTP is published on loopback only.
+    - -hcl=addresses { http = "0.0.0.0" }
     - -retry-join=server-1
     - -retry-join=server-2
     - -retry-join=server-3
     - -ui
   environment:
     CONSUL_BIND_INTERFACE: eth0
+    QUORATE_INIT_SECRET: ${QUORATE_INIT_SECRET:?pass --env-file with the output of `quorate cluster secrets`}
   healthcheck:
     test: [CMD, curl, --fail, --silent, "http://127.0.0.1:8500/v1/status/raft-health"]
     interval: 5s

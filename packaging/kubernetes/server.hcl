@@ -1,31 +1,14 @@
-# The servers' configuration. The gossip key and the tokens are in the Secret.
+# The servers' configuration. All secrets follow from the one in the Secret.
 
-server           = true
-bootstrap_expect = 3
-retry_join       = ["quorate-servers"]
-retry_interval   = "5s"
+server         = true
+retry_join     = ["quorate-servers"]
+retry_interval = "5s"
+init {
+  node    = "quorate-0"
+  servers = 3
+}
 
+# Other pods get HTTPS on port 8501. Plain HTTP is only for `kubectl exec` and `kubectl port-forward`.
 client_addr = "0.0.0.0"
-# Plain HTTP is only for `kubectl exec` and `kubectl port-forward`.
-addresses { http = "127.0.0.1" }
-ports { https = 8501 }
+auto_encrypt { dns_san = ["quorate.quorate.svc", "quorate-servers.quorate.svc"] }
 ui_config { enabled = true }
-
-tls {
-  defaults {
-    ca_file         = "/consul/secrets/ca.crt"
-    cert_file       = "/consul/secrets/tls.crt"
-    key_file        = "/consul/secrets/tls.key"
-    verify_outgoing = true
-  }
-  internal_rpc {
-    verify_incoming        = true
-    verify_server_hostname = true
-  }
-}
-auto_encrypt { allow_tls = true }
-
-acl {
-  enabled        = true
-  default_policy = "deny"
-}

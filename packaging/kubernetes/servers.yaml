@@ -43,11 +43,18 @@ spec:
       containers:
         - name: quorate
           image: quorate
-          args: [agent, "-bind=$(POD_IP)", -config-file=/consul/secrets/secrets.hcl]
+          args: [agent, "-bind=$(POD_IP)"]
           env:
             - name: POD_IP
               valueFrom:
                 fieldRef: {fieldPath: status.podIP}
+            - name: QUORATE_INIT_SECRET
+              valueFrom:
+                secretKeyRef: {name: quorate, key: QUORATE_INIT_SECRET}
+            # Only a server that has lost its volume needs this.
+            - name: QUORATE_JOIN_TOKEN
+              valueFrom:
+                secretKeyRef: {name: quorate-replacement, key: token, optional: true}
             # The volume belongs to root, so only a directory in it can be private.
             - name: CONSUL_DATA_DIR
               value: /consul/data/quorate
@@ -89,12 +96,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /consul/data}
             - {name: config, mountPath: /consul/config, readOnly: true}
-            - {name: secrets, mountPath: /consul/secrets, readOnly: true}
       volumes:
         - name: config
           configMap: {name: quorate}
-        - name: secrets
-          secret: {secretName: quorate, defaultMode: 0440}
   volumeClaimTemplates:
     - metadata:
         name: data

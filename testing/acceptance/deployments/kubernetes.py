@@ -1,5 +1,6 @@
 """The manual's commands install the manifests in a real API server. Then their pods are restarted, moved and wiped."""
 
+import base64
 import json
 import os
 import pathlib
@@ -18,7 +19,7 @@ from processes import background
 
 CHECKOUT = MONITORING.parents[1]
 MANUAL = CHECKOUT / "docs/operating"
-_, INSTALL, CREATE_TOKENS = re.findall(r"(?s)```sh\n(.*?)```", (MANUAL / "containers.md").read_text())
+_, INSTALL, FOR_APPLICATIONS = re.findall(r"(?s)```sh\n(.*?)```", (MANUAL / "containers.md").read_text())
 
 
 def api_server_flags(directory: pathlib.Path) -> list[str]:
@@ -73,16 +74,17 @@ class Cluster:
     """The pods, and what happens to them."""
 
     def __init__(self, objects: dict, directory: pathlib.Path):
-        self.directory = directory
+        self.objects, self.directory = objects, directory
+        self.token = re.search("CONSUL_HTTP_TOKEN=(.*)", (directory / "secrets.env").read_text())[1]
         self.pods = [Pod(objects, each, directory) for each in range(objects["StatefulSet", "quorate"]["spec"]["replicas"])]
 
     def shell(self, script: str) -> str:
         """Runs commands as an application would, but with the management token."""
         variables = {
             "CONSUL_HTTP_ADDR": f"https://{self.pods[0].address}:8501",
-            "CONSUL_CACERT": "consul-agent-ca.pem",
+            "CONSUL_CACERT": "quorate-ca.pem",
             "CONSUL_TLS_SERVER_NAME": "quorate.quorate.svc",
-            "CONSUL_HTTP_TOKEN": (self.directory / "management.token").read_text().strip(),
+            "CONSUL_HTTP_TOKEN": self.token,
         }
         return tools.run("bash", "-ec", script, cwd=self.directory, env=os.environ | variables)
 
@@ -98,8 +100,11 @@ class Cluster:
     def forms(self) -> None:
         for number, pod in enumerate(self.pods, 10):
             pod.start(number)
-        eventually(lambda: self.shell("quorate kv put kept yes"))
-        self.shell(CREATE_TOKENS)
+        eventually(lambda: same([pod.name for pod in self.pods if not pod.passes("readiness")], []))
+        # This stands in for the forwarded port.
+        forwarded = 'quorate() { docker exec --env CONSUL_HTTP_TOKEN quorate-0 quorate "$@"; }\n'
+        tools.run("bash", "-ec", forwarded + FOR_APPLICATIONS, cwd=self.directory)
+        self.shell("quorate kv put kept yes; quorate kv put -token-file=web.token web/a 1")
         refusal = docker("exec", "quorate-0", "quorate", "kv", "put", "kept", "no", check=False, text=True).stderr
         assert "403" in refusal, refusal
 
@@ -141,6 +146,10 @@ class Cluster:
     def replaces_a_lost_volume(self) -> None:
         self.pods[0].kill()
         shutil.rmtree(self.pods[0].volumes / "data/quorate")
+        create = f"quorate cluster token create -http-addr=https://{self.pods[1].address}:8501 -server -quiet"
+        eventually(lambda: self.shell(f"{create} >join.token"))
+        token = base64.b64encode((self.directory / "join.token").read_bytes().strip())
+        self.objects["Secret", "quorate-replacement"] = {"data": {"token": token}}
         self.pods[0].start(40)
 
 

@@ -22,15 +22,13 @@ class Pod:
         self.name, self.address, self.service = f"quorate-{ordinal}", "", stateful_set["serviceName"]
         self.spec = stateful_set["template"]["spec"]
         (self.container,) = self.spec["containers"]
+        self.objects = objects
         self.volumes = directory / self.name
         for claim in stateful_set["volumeClaimTemplates"]:
             self._make_volume(claim["metadata"]["name"])
         for volume in self.spec["volumes"]:
-            if source := volume.get("secret"):
-                files = {name: base64.b64decode(text) for name, text in objects["Secret", source["secretName"]]["data"].items()}
-            else:
-                source = volume["configMap"]
-                files = {name: text.encode() for name, text in objects["ConfigMap", source["name"]]["data"].items()}
+            source = volume["configMap"]
+            files = {name: text.encode() for name, text in objects["ConfigMap", source["name"]]["data"].items()}
             project(self._make_volume(volume["name"]), files, source["defaultMode"])
 
     def _make_volume(self, name: str) -> pathlib.Path:
@@ -40,13 +38,20 @@ class Pod:
         path.chmod(0o2775)
         return path
 
+    def _value_of(self, variable: dict) -> str | None:
+        match variable:
+            case {"valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}:
+                return self.address
+            case {"valueFrom": {"secretKeyRef": {"name": name, "optional": True}}} if ("Secret", name) not in self.objects:
+                return None
+            case {"valueFrom": {"secretKeyRef": {"name": name, "key": key}}}:
+                return base64.b64decode(self.objects["Secret", name]["data"][key]).decode()
+        return variable["value"]
+
     def start(self, host_number: int) -> None:
         self.address = SUBNET.format(host_number)
-        fields, user = {"status.podIP": self.address}, self.spec["securityContext"]
-        variables = {
-            each["name"]: each.get("value") or fields[each["valueFrom"]["fieldRef"]["fieldPath"]]
-            for each in self.container["env"]
-        }
+        user = self.spec["securityContext"]
+        variables = {each["name"]: value for each in self.container["env"] if (value := self._value_of(each)) is not None}
         options = [f"--name={self.name}", f"--hostname={self.name}", f"--user={user['runAsUser']}:{user['runAsGroup']}"]
         options += [f"--network={NETWORK}", f"--ip={self.address}", f"--network-alias={self.service}"]
         options += ["--read-only", "--cap-drop=ALL", "--security-opt=no-new-privileges"]
