@@ -5,6 +5,10 @@
     - name: bootstrap
       community.general.consul_acl_bootstrap: { port: "{{ http_port }}" }
       register: first
+    # Ansible redacts the secret in its output.
+    - name: keep the secret
+      ansible.builtin.copy: { content: "{{ first.result.SecretID }}", dest: "{{ secret_file }}", mode: "0600" }
+      changed_when: false
     - name: bootstrap again
       community.general.consul_acl_bootstrap: { port: "{{ http_port }}" }
     - name: check
