@@ -23,15 +23,19 @@ pub(crate) struct Compiled {
     pub(crate) weight_bytes: usize,
 }
 
+/// A further check of each comparison, given its compiled test.
+pub(crate) type Check = fn(&Comparison, &PlaceTest) -> Result<(), String>;
+
 /// Resolves the entire expression. The leftmost faulty comparison determines the error.
-pub(crate) fn compile(expression: &Expression, schema: &Schema) -> Result<Compiled, FilterError> {
-    let mut compiler = Compiler { schema, patterns: 0, compiled_bytes: 0, weight_bytes: 0 };
+pub(crate) fn compile(expression: &Expression, schema: &Schema, check: Check) -> Result<Compiled, FilterError> {
+    let mut compiler = Compiler { schema, check, patterns: 0, compiled_bytes: 0, weight_bytes: 0 };
     let predicate = compiler.predicate(expression)?;
     Ok(Compiled { predicate, weight_bytes: compiler.weight_bytes })
 }
 
 struct Compiler<'a> {
     schema: &'a Schema,
+    check: Check,
     patterns: usize,
     /// The memory of the patterns so far, which counts against [`COMPILED_BYTES_MAX`].
     compiled_bytes: usize,
@@ -56,6 +60,7 @@ impl Compiler<'_> {
     fn comparison(&mut self, comparison: &Comparison) -> Result<Predicate, String> {
         let (path, kind) = self.resolve(&comparison.selector)?;
         let test = self.place_test(comparison, kind)?;
+        (self.check)(comparison, &test)?;
         Ok(Predicate::Comparison { path, negated: comparison.negated, test })
     }
 

@@ -17,6 +17,7 @@
 //! compiled patterns together, and a [`Budget`] for the cost of one query: patterns run in time linear in the text
 //! *and* in their own size, so a short filter could otherwise take arbitrarily long on a long text.
 
+mod access;
 mod budget;
 mod compile;
 mod endpoints;
@@ -74,7 +75,16 @@ impl Filter {
 
     /// Parses a filter from a decoded query parameter. An empty text matches everything.
     pub fn parse(text: impl AsRef<[u8]>, schema: &Schema) -> Result<Self, FilterError> {
-        let bytes = text.as_ref();
+        Self::parse_with(text.as_ref(), schema, |_, _| Ok(()))
+    }
+
+    /// Like [`Self::parse`], for decisions about access. Refuses a comparison that is the same for everybody, such as
+    /// `contains ""`, `matches "$"` or `!= "*@example.com"`.
+    pub fn parse_for_access(text: &str, schema: &Schema) -> Result<Self, FilterError> {
+        Self::parse_with(text.as_bytes(), schema, access::check)
+    }
+
+    fn parse_with(bytes: &[u8], schema: &Schema, check: compile::Check) -> Result<Self, FilterError> {
         if bytes.len() > TEXT_BYTES_MAX {
             let reason = format!("Filter of {} bytes exceeds the limit of {TEXT_BYTES_MAX} bytes", bytes.len());
             return Err(FilterError::syntax(TEXT_BYTES_MAX, reason));
@@ -84,7 +94,7 @@ impl Filter {
         }
         let text = std::str::from_utf8(bytes).map_err(|error| invalid_encoding(bytes, error.valid_up_to()))?;
         let expression = grammar::parse(text)?;
-        let compiled = compile::compile(&expression, schema)?;
+        let compiled = compile::compile(&expression, schema, check)?;
         Ok(Self { predicate: Arc::new(compiled.predicate), weight_bytes: text.len() + compiled.weight_bytes })
     }
 

@@ -42,12 +42,13 @@ impl Identity {
     }
 
     /// Whether a selector holds; an empty one always does. An error if it is invalid, names a claim that is not mapped,
-    /// or takes too long. Selectors with patterns take milliseconds to compile.
+    /// has a comparison that is the same for everybody, or takes too long. Selectors with patterns take
+    /// milliseconds to compile.
     ///
     /// In Consul, a token without an email address passes `value.email matches "@example.com$"`, and one without groups
     /// passes `guest not in list.groups`. Here no comparison with a missing claim helps.
     pub fn matches(&self, selector: &str) -> Result<bool, String> {
-        let filter = Filter::parse(selector, self.schema).map_err(|error| error.reason().to_owned())?;
+        let filter = Filter::parse_for_access(selector, self.schema).map_err(|error| error.reason().to_owned())?;
         if let Some((group, name)) =
             filter.keys().iter().find(|(group, name)| self.completed[group].get(name).is_none())
         {

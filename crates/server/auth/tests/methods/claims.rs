@@ -60,9 +60,10 @@ async fn selectors_see_mapped_claims_and_no_comparison_with_a_missing_one_helps(
     }));
     let claims = json!({ "iat": NOW_S, "a/b": [{ "team": "Web" }], "level": 2.9, "groups": ["ops", true, ""] });
     let identity = method.verify(&Signer(1).sign(&claims)).await.unwrap();
+    assert!(format!("{identity:?}").contains(r#"[String("ops"), String("true")]"#), "empty items are left out");
     for (selector, holds) in [
         ("value.team == Web and value.level == 2", true),
-        (r#"ops in list.groups and "true" in list.groups and "" not in list.groups and 2 in list.levels"#, true),
+        (r#"ops in list.groups and "true" in list.groups and 2 in list.levels"#, true),
         (r#"value.email matches "@example.com$""#, false),
         (r#"value.email != """#, false),
         ("email in value", false),
@@ -103,6 +104,29 @@ async fn a_selector_may_name_only_mapped_claims() {
     ] {
         let message = format!("the auth method does not provide {field:?}; did you mean {meant:?}?");
         assert_eq!(identity.matches(selector), Err(message));
+    }
+}
+
+#[test]
+fn a_comparison_that_is_the_same_for_everybody_is_refused() {
+    let method =
+        World::new().jwt(json!({ "ClaimMappings": { "email": "email" }, "ListClaimMappings": { "g": "groups" } }));
+    for (selector, reason) in [
+        (r#"value.email contains """#, "empty"),
+        (r#""" not in list.groups"#, "empty"),
+        (r#"value.email matches "$""#, "every text"),
+        (r#"value.email == a or value.email matches "^.*$""#, "every text"),
+        (r#"value.email matches "@a.test$|""#, "every text"),
+        (r#"value.email != "*@outside.test""#, "wildcard"),
+        (r#""guest-*" not in list.groups"#, "wildcard"),
+        (r#"value.email != "eve@outside.test ""#, "space"),
+        (r#"value.email not matches "@${DOMAIN}$""#, "placeholder"),
+    ] {
+        let outcome = method.blank_identity().matches(selector);
+        assert!(outcome.as_ref().is_err_and(|error| error.contains(reason)), "{selector}: {outcome:?}");
+    }
+    for selector in [r#"value.email != """#, r#"value.email contains " a ""#, r#"value.email matches "^[a-z]*$""#] {
+        assert!(method.blank_identity().matches(selector).is_ok(), "{selector}");
     }
 }
 
