@@ -31,10 +31,22 @@ def random_permission(dice):
     return {"Action": dice.choice(["allow", "deny"]), "HTTP": http}
 
 
+def overrides(first, later):
+    """Whether the later of two random permissions could never apply. Such a list is refused."""
+    implied = [*later["HTTP"].items()]
+    if "PathRegex" in later["HTTP"]:
+        implied.append(("PathPrefix", "/api"))
+    if any(not it["Invert"] for it in later["HTTP"].get("Header", [])):
+        implied.append(("Header", [{"Name": "X-Role", "Invert": False, "Present": True}]))
+    return first["Action"] != later["Action"] and all(condition in implied for condition in first["HTTP"].items())
+
+
 def random_sources(dice, has_requests):
     def source(name):
         if has_requests and dice.random() < 0.7:
-            return {"Name": name, "Permissions": [random_permission(dice) for _ in range(dice.randint(1, 4))]}
+            drawn = [random_permission(dice) for _ in range(dice.randint(1, 4))]
+            kept = [it for at, it in enumerate(drawn) if not any(overrides(first, it) for first in drawn[:at])]
+            return {"Name": name, "Permissions": kept}
         return {"Name": name, "Action": dice.choice(["allow", "deny"])}
 
     return [source(name) for name in dice.sample([*SOURCES, "*"], dice.randint(1, 4))]

@@ -53,6 +53,9 @@ pub enum Flaw {
     /// It is a condition that no request can meet, for this reason.
     #[error("{text} can never match: {1}", text = quoted(.0))]
     NeverMatches(String, &'static str),
+    /// It is a regular expression that was written as if for a shell.
+    #[error("{} is a regular expression, in which * only repeats the character before it; for any text, write .*", quoted(.0))]
+    Glob(String),
     /// It has more items than this.
     #[error("it must have at most {0} items")]
     Items(usize),

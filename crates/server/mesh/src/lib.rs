@@ -15,6 +15,7 @@ pub mod archived;
 mod chain;
 mod check;
 mod context;
+mod coverage;
 mod decode;
 mod defaults;
 mod encode;

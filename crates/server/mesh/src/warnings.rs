@@ -4,6 +4,7 @@
 use quorate_state::State;
 
 use crate::check::flaws;
+use crate::coverage;
 use crate::entry::Entry;
 use crate::intentions::http;
 use crate::kinds::Kind;
@@ -25,7 +26,8 @@ pub fn warnings(entry: &Entry) -> Vec<String> {
         Kind::ServiceDefaults => of_extensions(&entry.view::<ServiceDefaults>().envoy_extensions),
         Kind::ProxyDefaults => of_extensions(&entry.view::<ProxyDefaults>().envoy_extensions),
         Kind::Mesh => of_mesh(&entry.view()),
-        Kind::Router | Kind::Splitter | Kind::Resolver | Kind::IngressGateway => Vec::new(),
+        Kind::Router => Vec::from_iter(coverage::check_routes(&entry.view()).err()),
+        Kind::Splitter | Kind::Resolver | Kind::IngressGateway => Vec::new(),
         Kind::TerminatingGateway => of_origination(&entry.view()),
         Kind::JwtProvider => unused("Quorate does not verify JWTs in the mesh"),
         Kind::ApiGateway | Kind::HttpRoute | Kind::TcpRoute | Kind::InlineCertificate | Kind::FileCertificate => {
@@ -64,6 +66,9 @@ fn of_intentions(entry: &ServiceIntentions) -> Vec<String> {
     };
     add("Envoy would reject their permissions, so these sources are denied", |source| {
         http::condition(&source.permissions, false).is_err()
+    });
+    add("a permission of these sources can never apply, because an earlier one takes all its requests", |source| {
+        coverage::check_permissions(&source.permissions).is_err()
     });
     add("their action is unknown, so these sources are denied", |source| matches!(source.action, Action::Unknown(_)));
     add("Quorate can't enforce sameness groups, so these sources are denied", |it| !it.sameness_group.is_empty());

@@ -7,6 +7,7 @@ use quorate_base::percent;
 use quorate_filter::{Budget, Pattern};
 
 use crate::flaw::Flaw;
+use crate::model::names::{is_glob, is_placeholder};
 use crate::model::{Comparison, Permission, PermissionHeader, PermissionMatch, Test};
 
 /// Any valid UTF-8. Envoy's regular expressions match nothing else.
@@ -80,12 +81,14 @@ fn matches(http: &PermissionMatch, reading: Reading) -> Result<Condition, Flaw> 
 fn path(test: Test, reading: Reading) -> Condition {
     let regex = |text: &str| Condition::Path(Test::new(Comparison::Regex, text));
     let is_ambiguous = Condition::Any(vec![regex(HIDDEN_DOTS), not(regex(READABLE))]);
-    // A stored denial may have a `*`, which its author took for a wildcard.
-    let literal = || Vec::from_iter(test.operand.split('*').map(any_spelling)).join("(?s:.*)");
+    // A stored denial may have a `*` or an `{id}`, which its author took for a wildcard.
+    let meant = Vec::from_iter(test.operand.split('/').map(|it| if is_placeholder(it) { "*" } else { it })).join("/");
+    let literal = || Vec::from_iter(meant.split('*').map(any_spelling)).join("(?s:.*)");
     let respelled = match (reading, test.comparison) {
         (Reading::Narrow, _) => return Condition::All(vec![Condition::Path(test), not(is_ambiguous)]),
         (Reading::Wide, Comparison::Exact) => regex(&format!("{}(?:;[^/]*)?", literal())),
         (Reading::Wide, Comparison::Prefix) => regex(&format!("{}{READABLE}", literal())),
+        (Reading::Wide, _) if is_glob(&meant) => Condition::Any(vec![regex(&literal()), Condition::Path(test)]),
         (Reading::Wide, _) => Condition::Path(test),
     };
     Condition::Any(vec![respelled, is_ambiguous])
@@ -256,6 +259,13 @@ mod tests {
         let admin = json!({"PathExact": "/admin/*"});
         assert!(!allows("deny", &admin, "/admin/users", &[]) && allows("deny", &admin, "/shop", &[]));
         assert!(!allows("allow", &admin, "/admin/users", &[]));
+    }
+
+    #[test]
+    fn a_stored_placeholder_or_glob_denies_what_it_was_meant_to() {
+        for admin in [json!({"PathExact": "/admin/{id}"}), json!({"PathRegex": "/admin/*"})] {
+            assert!(!allows("deny", &admin, "/admin/7", &[]) && allows("deny", &admin, "/shop", &[]), "{admin}");
+        }
     }
 
     #[test]

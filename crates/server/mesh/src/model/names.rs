@@ -14,6 +14,7 @@ const SERVICE_BYTES_MAX: usize = 1_024;
 /// Envoy's limits on the name of a query parameter, and on the value of a header.
 const NAME_BYTES_MAX: usize = 1_024;
 const TEXT_BYTES_MAX: usize = 16_384;
+const PLACEHOLDER: &str = "it has a placeholder; for any segment, write [^/]+ in a PathRegex";
 const PSEUDO_HEADERS: [&str; 5] = [":authority", ":method", ":path", ":protocol", ":scheme"];
 
 /// The catalog takes any name, but a service in the mesh needs one that a certificate and an intention can have.
@@ -70,9 +71,23 @@ pub(super) fn permission_path(value: &Value) -> Result<(), Flaw> {
     let reason = match Mistake::in_name(path) {
         Some(Mistake::Wildcard) => "* is not a wildcard; use PathPrefix without it, or PathRegex",
         Some(mistake) => mistake.reason(),
+        None if path.split('/').any(is_placeholder) => PLACEHOLDER,
         None => return Ok(()),
     };
     Err(Flaw::NeverMatches(path.to_owned(), reason))
+}
+
+/// Whether a segment of a path is like `{id}` or `<id>`, as web frameworks write a variable one.
+pub(crate) fn is_placeholder(segment: &str) -> bool {
+    let name = segment.strip_prefix(['{', '<']).filter(|rest| rest.contains(['}', '>']));
+    name.is_some_and(|name| name.starts_with(|it: char| it.is_alphabetic() || it == '_'))
+}
+
+/// Whether a regular expression has a `*` after a slash, or at its end after a letter, as in `/admin/*` and `/admin*`.
+pub(crate) fn is_glob(regex: &str) -> bool {
+    let mut outside_classes = regex.split('[').map(|part| part.rsplit(']').next().unwrap_or(part));
+    let before_letter = regex.strip_suffix('*').and_then(|rest| rest.strip_suffix(char::is_alphanumeric));
+    outside_classes.any(|part| part.contains("/*")) || before_letter.is_some_and(|rest| !rest.ends_with('\\'))
 }
 
 pub(super) fn route_path(value: &Value) -> Result<(), Flaw> {
@@ -88,6 +103,10 @@ pub(super) fn exposed_path(value: &Value) -> Result<(), Flaw> {
 /// Finds only the plain case: the first character is a letter or a digit, and nothing makes it optional.
 pub(super) fn path_regex(value: &Value) -> Result<(), Flaw> {
     regex(value)?;
+    if let Some(glob) = value.as_str().filter(|it| is_glob(it)) {
+        return Err(Flaw::Glob(glob.to_owned()));
+    }
+    can_match(value, PLACEHOLDER, |it| !it.split('/').any(is_placeholder))?;
     can_match(value, "it must match the whole path, which starts with a slash", |it| {
         let rest = it.trim_start_matches('^').strip_prefix(char::is_alphanumeric);
         it.contains('|') || rest.is_none_or(|rest| rest.starts_with(['?', '*', '{']))

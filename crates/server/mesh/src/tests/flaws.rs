@@ -32,6 +32,10 @@ service-intentions | sources { name = "a" action = "allow" peer = "p" } | Source
 service-intentions | sources { name = "a" permissions { action = "deny" http { header { name = "a: b" present = true } } } } | Header[0].Name: "a: b" can never match
 service-intentions | sources { name = "a" permissions { action = "deny" http { path_prefix = "/a?b=1" } } } | PathPrefix: "/a?b=1" can never match
 service-intentions | sources { name = "a" permissions { action = "deny" http { path_prefix = "/admin/*" } } } | * is not a wildcard
+service-intentions | sources { name = "a" permissions { action = "deny" http { path_exact = "/admin/{id}" } } } | it has a placeholder
+service-intentions | sources { name = "a" permissions { action = "deny" http { path_regex = "/admin/{id}/.*" } } } | it has a placeholder
+service-intentions | sources { name = "a" permissions { action = "deny" http { path_regex = "/admin/*" } } } | * only repeats
+service-router | routes { match { http { path_regex = "/admin*" } } } | * only repeats
 service-intentions | sources { name = "${caller}" action = "deny" } | it has a placeholder
 service-resolver | connect_timeout = 5 | ConnectTimeout: it is less than a millisecond
 service-resolver | failover "*" { datacenters = ["dc2,dc3"] } | Datacenters[0]: "dc2,dc3" can never match
@@ -99,6 +103,49 @@ fn what_cannot_work_is_refused_with_its_path() {
         cluster.put("proxy-defaults", HTTP).unwrap();
         let name = if kind == "mesh" { "" } else { r#"name = "global""# };
         assert_refused(cluster.put(kind, &format!("{name}\n{fields}")), error);
+    }
+}
+
+#[test]
+fn a_rule_that_an_earlier_one_overrides_is_refused() {
+    const DEBUG: &str = r#"header { name = "x-debug" exact = "1" }"#;
+    for (first, second, is_covered) in [
+        (r#"path_prefix = "/""#, r#"path_prefix = "/admin""#, true),
+        (r#"path_prefix = "/""#, r#"methods = ["DELETE"]"#, true),
+        (r#"path_prefix = "/a""#, r#"path_regex = "/a/[0-9]+""#, true),
+        (r#"path_regex = ".*""#, DEBUG, true),
+        (r#"path_regex = "^/a/.*$""#, r#"path_prefix = "/a/b""#, true),
+        (r#"path_regex = "/[a-z]+""#, r#"path_exact = "/admin""#, true),
+        (r#"methods = ["GET", "PUT"]"#, r#"path_exact = "/a" methods = ["PUT"]"#, true),
+        (r#"header { name = "X-Debug" present = true }"#, DEBUG, true),
+        (r#"path_prefix = "/admin""#, r#"path_prefix = "/""#, false),
+        (r#"path_exact = "/a""#, r#"path_prefix = "/a""#, false),
+        (r#"path_prefix = "/ab""#, r#"path_regex = "/ab?""#, false),
+        (r#"path_regex = "/[a-z]+""#, r#"path_prefix = "/admin""#, false),
+        (r#"path_prefix = "/" methods = ["GET"]"#, r#"path_prefix = "/admin""#, false),
+        (DEBUG, r#"path_prefix = "/admin""#, false),
+        (r#"header { name = "x-debug" present = true invert = true }"#, DEBUG, false),
+    ] {
+        let permissions = |action: &str| {
+            let list =
+                format!(r#"{{ action = "allow" http {{ {first} }} }}, {{ action = "{action}" http {{ {second} }} }}"#);
+            format!(r#"name = "db" sources {{ name = "a" permissions = [{list}] }}"#)
+        };
+        let route =
+            |http: &str, to: &str| format!(r#"{{ match {{ http {{ {http} }} }} destination {{ service = "{to}" }} }}"#);
+        let routes = format!(r#"name = "db" routes = [{}, {}]"#, route(first, "a"), route(second, "b"));
+        let mut cluster = Cluster::default();
+        cluster.put("proxy-defaults", HTTP).unwrap();
+        for (kind, fields) in [("service-intentions", permissions("deny")), ("service-router", routes)] {
+            let outcome = cluster.put(kind, &fields);
+            assert_eq!(outcome.is_err(), is_covered, "{fields}");
+            if is_covered {
+                assert_refused(outcome, "[1] can never apply");
+                assert!(warnings_of(&Cluster::default().store(kind, &fields)).contains("can never apply"), "{fields}");
+            }
+        }
+        // If both decide alike, nothing is lost.
+        cluster.put("service-intentions", &permissions("allow")).unwrap();
     }
 }
 
@@ -235,8 +282,8 @@ fn stored_intentions_that_cannot_work_deny_and_block_no_edit() {
 
     let copy = json!({"SourceName": "copy", "Permissions": before["Sources"][2]["Permissions"]});
     assert_refused(cluster.write(upsert(copy)), "PathRegex");
-    let alternating =
-        ["allow", "deny"].repeat(13).into_iter().map(|it| json!({"Action": it, "HTTP": {"PathExact": "/"}}));
+    let permission = |(at, action)| json!({"Action": action, "HTTP": {"PathExact": format!("/{at}")}});
+    let alternating = ["allow", "deny"].repeat(13).into_iter().enumerate().map(permission);
     let deep = json!({"SourceName": "deep", "Permissions": Value::from_iter(alternating)});
     assert_refused(cluster.write(upsert(deep)), "more than 24 times");
 }

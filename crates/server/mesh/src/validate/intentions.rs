@@ -7,6 +7,7 @@ use quorate_base::spelling::did_you_mean;
 use super::parts::{TEXT_BYTES_MAX, each, errors_of_meta};
 use super::requests;
 use crate::context::{Checked, ensure};
+use crate::coverage;
 use crate::flaw::Flaw;
 use crate::model::{Action, Intention, NO_PEERS, Permission, PermissionMatch, ServiceIntentions, Source, Typed};
 use crate::tree::WILDCARD;
@@ -64,6 +65,7 @@ fn source(source: &Source, destination: &str) -> Checked {
     }
     source_type(&source.source_type, "Type")?;
     each(&source.permissions, "Permissions[#].", &permission)?;
+    coverage::check_permissions(&source.permissions)?;
     Permission::runs(&source.permissions).map(drop).map_err(|error| format!("Permissions: {error}"))
 }
 

@@ -8,6 +8,7 @@ use quorate_filter::{Filter, HEALTH_SERVICE};
 use super::parts::{each, is_label};
 use super::requests;
 use crate::context::{Checked, ensure};
+use crate::coverage;
 use crate::model::{
     BalancerPolicy, Failover, HashField, HashPolicy, LoadBalancer, Redirect, Resolver, Router, Splitter, Step, Subset,
 };
@@ -25,7 +26,8 @@ pub(super) fn router(router: &Router) -> Checked {
             " cannot make use of PrefixRewrite without configuring either PathExact or PathPrefix"
         );
         Ok(())
-    })
+    })?;
+    coverage::check_routes(router)
 }
 
 pub(super) fn splitter(splitter: &Splitter) -> Checked {
