@@ -44,9 +44,9 @@ fn a_setting_that_would_not_do_what_it_seems_to_is_refused() {
     let scratch = Scratch::new("seeming");
     let secret = |name: &str, text: &str| format!("acl {{ enabled = true tokens {{ {name} = {text:?} }} }}");
     for (setting, words) in [
-        (&*secret("initial_management", "${MANAGEMENT}"), "this very text would be the secret"),
-        (&secret("agent_recovery", "$RECOVERY"), "this very text would be the secret"),
-        (&secret("agent", "{{ token }}"), "this very text would be the secret"),
+        (&*secret("initial_management", "${MANAGEMENT}"), "it looks like a placeholder"),
+        (&secret("agent_recovery", "$RECOVERY"), "it looks like a placeholder"),
+        (&secret("agent", "{{ token }}"), "it looks like a placeholder"),
         (r#"recursors = ["192.0.2.1,192.0.2.2"]"#, "192.0.2.1,192.0.2.2"),
         (r#"dns_config { service_ttl { "*-db" = "5s" } }"#, "only at the end"),
         (r#"watches = [{ type = "checks" state = "critcal" args = ["true"] }]"#, "use any, passing"),

@@ -56,6 +56,25 @@ pub fn has_placeholder(text: &str) -> bool {
     [("${", "}"), ("{{", "}}")].into_iter().any(has)
 }
 
+/// Why a text is not taken as the secret of a token.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+#[error(
+    "it looks like a placeholder, which anybody could guess. A secret has no spaces, quotes or brackets, doesn't begin \
+     with a sign such as $ or %, and is not a word such as null"
+)]
+pub struct NotASecret;
+
+/// Refuses what a shell or a template leaves in place of a secret. An empty text stands for no secret, and passes.
+pub fn check_secret(text: &str) -> Result<(), NotASecret> {
+    /// What programs print for a missing value.
+    const NO_VALUE: [&str; 4] = ["nil", "none", "null", "undefined"];
+    // These occur in UUIDs and in base64. Passwords have the other signs too.
+    let is_plain = |it: char| it.is_alphanumeric() || "+-/_".contains(it);
+    let has_form =
+        text.chars().take(1).all(is_plain) && text.chars().all(|it| is_plain(it) || "!#$%&*,.:;=?@^|~".contains(it));
+    if has_form && !NO_VALUE.iter().any(|word| word.eq_ignore_ascii_case(text)) { Ok(()) } else { Err(NotASecret) }
+}
+
 /// A name without the characters at its ends that nobody can see.
 pub fn trim(name: &str) -> &str {
     name.trim_matches(|it: char| it.is_whitespace() || matches!(it, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}'))

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_base::names::has_placeholder;
+use quorate_base::names::check_secret;
 use quorate_node::{AclConfig, AgentToken, DownPolicy};
 use quorate_protocol::DefaultPolicy;
 use quorate_state::Secret;
@@ -46,8 +46,10 @@ impl Resolver<'_> {
             self.warn("acl.default_policy", "it has no effect while acl.enabled is false; everybody may do everything");
         }
         let secrets = self.merged.values().filter(|entry| entry.key.path.starts_with("acl.tokens."));
-        for entry in secrets.filter(|entry| entry.value.as_str().is_some_and(is_variable)) {
-            self.report(entry.key.path, "variables are not replaced here, so this very text would be the secret");
+        for entry in secrets {
+            if let Err(problem) = check_secret(entry.value.as_str().unwrap_or_default()) {
+                self.report(entry.key.path, problem);
+            }
         }
         let token = |purpose: AgentToken| Some((purpose, self.text(&format!("acl.tokens.{}", purpose.word()))?.into()));
         AclSettings {
@@ -81,10 +83,4 @@ impl Resolver<'_> {
             DownPolicy::Deny
         })
     }
-}
-
-/// Whether a secret is `${NAME}`, `{{ name }}` or `$NAME`, which anybody could guess.
-fn is_variable(secret: &str) -> bool {
-    let is_name = |name: &str| name.bytes().all(|it| it.is_ascii_uppercase() || it.is_ascii_digit() || it == b'_');
-    has_placeholder(secret) || secret.strip_prefix('$').is_some_and(is_name)
 }

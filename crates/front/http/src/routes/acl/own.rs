@@ -6,6 +6,7 @@ use hyper::StatusCode;
 use quorate_acl::Template;
 use quorate_api::acl as api;
 use quorate_api::acl::Time;
+use quorate_base::names;
 use quorate_node::{AgentToken, checked_template};
 use quorate_protocol::{Permissions, Refusal, Resource, calls};
 use quorate_state::{Feed, Policy};
@@ -134,6 +135,8 @@ pub(crate) async fn agent_token(mut call: Call) -> Result<Outcome, Refused> {
     let word = call.rest_text();
     let purpose =
         purpose(&word).ok_or_else(|| Refused::not_found(format!("Token {} is unknown", go::quote(&*word))))?;
+    names::check_secret(names::trim(&sent.token))
+        .map_err(|problem| Refused::bad_request(format!("Invalid Token: {problem}")))?;
     match call.server.local.as_ref().and_then(|local| local.hooks.set_token.as_ref()) {
         Some(set_token) => set_token(purpose, (&*sent.token).into()).await.map_err(Refused::internal)?,
         None => call.server.node.acl().tokens().set(purpose, &sent.token),

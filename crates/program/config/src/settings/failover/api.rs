@@ -3,6 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
+use quorate_base::names::check_secret;
 use quorate_failover_http::{Access, Credential, Proxy, Secret, Settings, User};
 use quorate_http::tls::TlsFiles;
 use quorate_topology::ClusterFilter;
@@ -119,10 +120,16 @@ impl Block<'_, '_> {
             None
         };
         let Some(name) = text("name") else { return wrong("it needs a name") };
-        let secret = |text| Secret::new(&self.secret(USERS, text));
         let credential = match (text("password"), text("token"), user["proxy"] == true) {
-            (Some(password), None, false) => Credential::Password(secret(password)),
-            (None, Some(token), false) => Credential::Token(secret(token)),
+            (Some(password), None, false) => Credential::Password(Secret::new(&self.secret(USERS, password))),
+            (None, Some(token), false) => {
+                let token = self.secret(USERS, token);
+                // These tokens may be phrases.
+                if let Err(problem) = check_secret(&token.replace(' ', "")) {
+                    return wrong(&format!("token: {problem}"));
+                }
+                Credential::Token(Secret::new(&token))
+            }
             (None, None, true) => Credential::Proxy,
             _ => return wrong("it needs exactly one of password, token and proxy = true"),
         };
