@@ -41,7 +41,7 @@ fn without_indexes(value: &mut serde_json::Value) {
 /// Keys of every kind: more than one transaction has, names that a path would change, large and empty values, and a lock.
 fn fill_keys(agent: &Agent) {
     let set = |key: &str| format!(r#"{{"KV":{{"Verb":"set","Key":{key:?},"Value":"aGk=","Flags":7}}}}"#);
-    let odd = ["a//b", "a/b", "/slash", "./dot", "a/../up", "sp ace/é?#%", "q\"uote\\"].map(set);
+    let odd = ["a//b", "a/b", "./dot", "a/../up", "sp ace/é?#%", "q\"uote\\"].map(set);
     put(agent, "/v1/txn", &format!("[{}]", odd.join(",")));
     for hundred in 0..2 {
         let many: Vec<String> = (0..100).map(|number| set(&format!("many/{hundred}/{number}"))).collect();
@@ -54,7 +54,7 @@ fn fill_keys(agent: &Agent) {
     assert_eq!(put(agent, &format!("/v1/kv/locked?acquire={session}"), "mine").trim(), "true");
 }
 
-const KEYS: u64 = 7 + 200 + 3;
+const KEYS: u64 = 6 + 200 + 3;
 
 #[test]
 fn keys_are_copied_once_and_differences_are_kept() {

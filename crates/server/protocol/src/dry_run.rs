@@ -59,7 +59,7 @@ impl DryRun {
     /// Tries a transaction at this time. The caller must be allowed to take all its steps.
     pub fn of(txn: &Txn, before: &State, now_ms: u64, permissions: &Permissions) -> Self {
         let failed = |errors| Self { errors, ..Self::default() };
-        let errors = txn.errors_before(before);
+        let errors = txn.check_targets(before).err().unwrap_or_else(|| txn.errors_before(before));
         if !errors.is_empty() {
             return failed(errors);
         }

@@ -41,6 +41,7 @@ mod served;
 mod service_ca;
 mod status;
 pub mod tags;
+pub mod targets;
 pub mod translate;
 mod txn;
 mod upgrade;

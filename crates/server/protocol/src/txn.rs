@@ -4,11 +4,14 @@
 //! something that every verb needs, or name a verb that doesn't exist. Which of several errors the client gets to see
 //! depends on the state, so all of them travel with the transaction.
 
-use quorate_state::{CatalogVerb, KeyVerb, State, TXN_ANSWER_BYTES_MAX, TxnError, TxnOperation, TxnResult, ValueShown};
+use quorate_state::{
+    CatalogVerb, KeyVerb, Premise, State, TXN_ANSWER_BYTES_MAX, TxnError, TxnOperation, TxnResult, ValueShown,
+};
 
 use crate::freshness::{Consistency, Freshness};
 use crate::permissions::{AclFilter, Permissions};
 use crate::query::{bytes_of, is_long};
+use crate::targets;
 
 /// A transaction.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -156,6 +159,11 @@ impl Txn {
         self.placed(
             state.too_large_for_txn(&self.operations).or_else(|| self.too_much_catalog(state)).into_iter().collect(),
         )
+    }
+
+    /// Refuses steps that would [miss their targets](targets). Returns what must still hold when it is applied.
+    pub fn check_targets(&self, state: &State) -> Result<Vec<Premise>, Vec<TxnError>> {
+        targets::check_steps(&self.operations, state).map_err(|errors| self.placed(errors))
     }
 
     /// The answer to a transaction with steps that the caller may not take. No step is tried.

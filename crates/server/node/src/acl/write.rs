@@ -72,8 +72,16 @@ impl AclWriter {
                     "this is the token of the node {node:?}; `quorate cluster remove` shuts that out"
                 )))
             }
+            AclRequest::Delete(AclId::Token(id)) if self.is_only_a_secret(id) => Err(Refusal::Other(
+                "Nothing was deleted: this is the SecretID of a token; give its AccessorID".to_owned(),
+            )),
             AclRequest::Delete(id) => commit(leader, AclOperation::Delete(id)).await,
         }
+    }
+
+    fn is_only_a_secret(&self, id: Uuid) -> bool {
+        let state = self.store.published();
+        state.token(id).is_none() && state.token_with_secret_id(id).is_some()
     }
 
     /// The name of the node that has got this token by joining.

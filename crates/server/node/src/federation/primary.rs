@@ -68,7 +68,7 @@ impl Datacenters {
                 // Until the first copy, what is here is this datacenter's own.
                 AclRequest::Delete(id) if !state.has_read_only_acls() && state.acl_entry(id).is_some() => Ok(false),
                 AclRequest::CloneToken(accessor, _) | AclRequest::Delete(AclId::Token(accessor)) => {
-                    Ok(is_global(state.token(*accessor)))
+                    Ok(is_global(state.token(*accessor).or_else(|| state.token_with_secret_id(*accessor))))
                 }
                 AclRequest::CreateToken(..) | AclRequest::Write(_) | AclRequest::Delete(_) => Ok(true),
             },

@@ -13,7 +13,7 @@ pub(crate) mod config_entries;
 use std::sync::Arc;
 
 use quorate_protocol::{
-    Consistency, Denial, DryRun, Permissions, Proposal, Refusal, Txn, TxnAnswer, unexpected, validate,
+    Consistency, Denial, DryRun, Permissions, Proposal, Refusal, Txn, TxnAnswer, targets, unexpected, validate,
 };
 use quorate_state::{Operation, Refusal as StateRefusal, Response, Session, SessionId};
 
@@ -45,6 +45,12 @@ impl Writes {
     ) -> Result<Response, Refusal> {
         validate::operation(&proposal.operation).map_err(Refusal::Other)?;
         let Proposal { operation, term, .. } = proposal;
+        if let Operation::Key(operation) = operation
+            && targets::is_doubtful_key(operation)
+        {
+            self.role.ready(Consistency::Default, wait).await?;
+            targets::check_key(operation, &self.store.published()).map_err(Refusal::Other)?;
+        }
         let mut retries = 0..RETRIES_MAX;
         loop {
             if let Some(response) = self.acl.without_effect(permissions, operation, wait).await? {
@@ -91,9 +97,15 @@ impl Writes {
         txn: &Txn,
         wait: LeaderWait,
     ) -> Result<TxnAnswer, Refusal> {
+        if txn.operations.iter().any(targets::is_doubtful) {
+            self.role.ready(if txn.writes { Consistency::Default } else { txn.consistency }, wait).await?;
+        }
         let authorise = || {
             let authorised = self.acl.authorise_steps(permissions, &txn.operations);
-            authorised.map_err(|denied| txn.denied(denied, &self.store.published()))
+            let mut authorised = authorised.map_err(|denied| txn.denied(denied, &self.store.published()))?;
+            let premises = txn.check_targets(&self.store.published());
+            authorised.premises.extend(premises.map_err(|errors| TxnAnswer::new(Err(errors), None))?);
+            Ok(authorised)
         };
         let mut authorised = match authorise() {
             Ok(authorised) => authorised,

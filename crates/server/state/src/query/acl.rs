@@ -45,6 +45,12 @@ impl State {
         self.acl.token_by_secret(secret)
     }
 
+    /// The token whose secret is this id. People mistake that for its accessor.
+    pub fn token_with_secret_id(&self, id: uuid::Uuid) -> Option<&Arc<Token>> {
+        let text = id.to_string();
+        [text.to_uppercase(), text].iter().find_map(|secret| self.token_by_secret(&SecretDigest::of(secret)))
+    }
+
     /// When the next token expires, in milliseconds since the Unix epoch.
     pub fn next_expiry_ms(&self) -> Option<u64> {
         self.acl.expiries().next().map(|(expires_ms, _)| expires_ms)

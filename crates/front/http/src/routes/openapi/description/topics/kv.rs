@@ -9,6 +9,9 @@ const INTRODUCTION: &str = "
 A replicated store for small values, such as configuration and locks. A key is printable text, and a value is any
 bytes, up to 512 KiB by default. Slashes in keys are only a convention: there are no folders to create.
 
+A key doesn't begin with a slash. A write or a transaction that names such a key or prefix fails, unless it is stored
+already.
+
 In a path, a key's slashes may be escaped as `%2F`, as generated clients do. They must be if the key has two in a
 row, and a part `.` or `..` must have its dots escaped as `%2E`. To change several keys at once, use a
 [transaction](transactions.md).";

@@ -38,7 +38,10 @@ The verbs that write a value also take `Flags`, and without `Value` they write a
 | `cas` | the same | the `ModifyIndex` in the request is not the entry's; 0 stands for a missing entry | the entry |
 | `get` | reads it | it is missing | the entry |
 | `delete` | deletes it | the request has a `ModifyIndex`, and `delete-cas` would fail | none |
-| `delete-cas` | deletes it | it is missing, or has a different `ModifyIndex` than the request | none |";
+| `delete-cas` | deletes it | it is missing, or has a different `ModifyIndex` than the request | none |
+
+A deletion also fails if the request has a node's `ID`, an instance's `Service` or a check's `ServiceID`, and the entry has
+a different one.";
 
 pub(super) fn topic() -> Topic {
     let outcome = || either([outcome(), answer::<DryRunView<'_>>()]);
