@@ -1,7 +1,8 @@
 //! The field `Check` of a service, which is `None` exactly if it says nothing.
 //!
-//! Clients send `{}` or a struct of zero values for no check. `{"TTL": "0s"}` decodes to the same fields, but its author
-//! wants a check, and without one the instance would pass. So that stays `Some`, and the agent refuses it.
+//! Clients send `{}` or a whole struct of zero values for no check. `{"TTL": "0s"}` and `{"HTTP": ""}` decode to the same
+//! fields, but their authors want a check, and without one the instance would pass. So those stay `Some`, and the agent
+//! refuses them.
 
 use std::fmt;
 
@@ -13,7 +14,22 @@ use serde_json::Value;
 
 use crate::check_definition::ServiceCheckDefinition;
 
-/// The fields that are durations. A struct of zero values has the number 0 for each.
+/// The fields that say what is checked.
+const TARGETS: [&str; 11] = [
+    "HTTP",
+    "TCP",
+    "UDP",
+    "GRPC",
+    "H2PING",
+    "Args",
+    "ScriptArgs",
+    "DockerContainerID",
+    "OSService",
+    "AliasNode",
+    "AliasService",
+];
+
+/// The fields that are durations. A struct of zero values has the number 0 or `null` for each.
 const DURATIONS: [&str; 4] = ["TTL", "Interval", "Timeout", "DeregisterCriticalServiceAfter"];
 
 pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<ServiceCheckDefinition>, D::Error> {
@@ -35,21 +51,23 @@ impl<'de> Deserialize<'de> for Sole {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let mut given = Given::default();
         let check = ServiceCheckDefinition::deserialize(Watched { inner: from, given: &mut given })?;
-        let has_duration = given.texts > 0 || (1..DURATIONS.len()).contains(&given.numbers);
-        Ok(Self((has_duration || check != ServiceCheckDefinition::default()).then_some(check)))
+        let is_meant = given.is_any && given.zero_durations < DURATIONS.len();
+        Ok(Self((is_meant || check != ServiceCheckDefinition::default()).then_some(check)))
     }
 }
 
-/// How many durations a check has, in each form.
+/// Which fields a check has, whatever their values.
 #[derive(Default)]
 struct Given {
-    texts: usize,
-    numbers: usize,
+    /// Whether it has a target or a duration.
+    is_any: bool,
+    /// How many durations are not texts.
+    zero_durations: usize,
     /// Whether the key that was just read is that of a duration.
     is_next: bool,
 }
 
-/// Stands between the derived decoder and its input, and counts the durations that pass.
+/// Stands between the derived decoder and its input, and notes the fields that pass.
 struct Watched<'a, T> {
     inner: T,
     given: &'a mut Given,
@@ -94,7 +112,10 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for Watched<'_, A> {
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, A::Error> {
         let Some(key) = self.inner.next_key::<String>()? else { return Ok(None) };
-        self.given.is_next = DURATIONS.iter().any(|duration| duration.eq_ignore_ascii_case(&key.replace('_', "")));
+        let plain = key.replace('_', "");
+        let is_among = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(&plain));
+        self.given.is_next = is_among(&DURATIONS);
+        self.given.is_any |= self.given.is_next || is_among(&TARGETS);
         seed.deserialize(StrDeserializer::new(&key)).map(Some)
     }
 
@@ -103,11 +124,7 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for Watched<'_, A> {
             return self.inner.next_value_seed(seed);
         }
         let Duration(duration) = self.inner.next_value()?;
-        match duration {
-            None => {}
-            Some(Value::Number(_)) => self.given.numbers += 1,
-            Some(_) => self.given.texts += 1,
-        }
+        self.given.zero_durations += usize::from(!matches!(duration, Some(Value::String(_))));
         seed.deserialize(duration.unwrap_or_default()).map_err(serde::de::Error::custom)
     }
 }

@@ -1,6 +1,7 @@
 //! Misspells every parameter and every field of every route. Each is refused by name, and no write goes through.
+//! The same holds for a parameter of a write that has lost its value.
 
-use quorate_http::Declaration;
+use quorate_http::{Declaration, ParameterKind};
 use serde_json::{Value, json};
 
 use crate::filled::{Filled, MANAGEMENT, NAME, ask, manage};
@@ -62,6 +63,29 @@ fn a_misspelt_parameter_is_refused() {
             );
         }
     }
+    assert_eq!(contents(&filled), before);
+}
+
+#[test]
+fn a_write_refuses_an_empty_parameter() {
+    /// Go's client sends these texts even if they are empty.
+    const MAY_BE_EMPTY: [&str; 2] = ["note", "reason"];
+    let filled = Filled::start();
+    let before = contents(&filled);
+    let mut accepted = Vec::new();
+    for Declaration { method, pattern, takes, .. } in quorate_http::routes().filter(|route| route.method != "GET") {
+        let Some(takes) = takes else { continue };
+        let (target, body) = filled.request(method, pattern);
+        // A flag is on without a value.
+        let with_values = takes.parameters().filter(|parameter| parameter.kind != ParameterKind::Flag);
+        for name in with_values.map(|parameter| parameter.name).chain(["dc"]).filter(|it| !MAY_BE_EMPTY.contains(it)) {
+            let answer = ask(&filled.agent, MANAGEMENT, method, &with(&target, &format!("{name}=")), &body.to_string());
+            if answer != (400, format!("The query parameter \"{name}\" has no value; give it one, or leave it out")) {
+                accepted.push(format!("{method} {target} {name}=: {answer:?}"));
+            }
+        }
+    }
+    assert!(accepted.is_empty(), "{}", accepted.join("\n"));
     assert_eq!(contents(&filled), before);
 }
 

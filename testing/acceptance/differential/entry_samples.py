@@ -34,7 +34,11 @@ ROUTES = [
         "match": {"http": {"path_prefix": "/c", "methods": "get"}},
         "destination": {"service": "cart", "request_timeout": 1500000000},
     },
-    {"Match": {}, "Destination": {"Service": "till", "ServiceSubset": "v2", "RetryOnStatusCodes": ["503"]}},
+    {
+        "Match": {"HTTP": {"PathExact": "/t"}},
+        "Destination": {"Service": "till", "ServiceSubset": "v2", "RetryOnStatusCodes": ["503"]},
+    },
+    {"Match": {}, "Destination": {"Service": "old"}},
     {"Destination": {"Service": "old"}},
 ]
 
@@ -71,6 +75,7 @@ MISFITS = [
     entry("service-defaults", "list"),
     entry("service-defaults", "home", Protocol="grpc"),
     entry("service-router", "far"),
+    entry("service-router", "shop", Routes=ROUTES[::-1]),
     entry("terminating-gateway", "door"),
     splits("new", (50, "shop"), (50, "far")),
     splits("new", (100, "till", "v3")),

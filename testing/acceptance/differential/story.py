@@ -51,6 +51,11 @@ WOULD_BE_DROPPED = re.compile(
     rb'|json: unknown field "PeerName"|json: unknown field .*; did you mean|of type time\.Duration$'
     rb"|^Invalid service (port|kind) |^LockDelay must not be negative|missing field `Token`|^An update replaces the"
 )
+# How Quorate refuses a write that would not do what it seems to, with whichever status. These aren't Consul's texts either.
+WOULD_MISLEAD = re.compile(
+    rb"keys don't begin with a slash|^The service needs a name|^Two different checks|^Invalid Token: it looks like"
+    rb"|\] can never apply"
+)
 
 
 @dataclass(frozen=True)
@@ -63,7 +68,9 @@ class Case:
 
 
 def would_be_dropped(answer) -> bool:
-    return isinstance(answer, Answer) and answer.status == 400 and bool(WOULD_BE_DROPPED.search(answer.body))
+    if not isinstance(answer, Answer) or answer.status < 400:
+        return False
+    return bool(answer.status == 400 and WOULD_BE_DROPPED.search(answer.body) or WOULD_MISLEAD.search(answer.body))
 
 
 def case(story):

@@ -208,9 +208,10 @@ def setting_the_agents_tokens(both):
             for body in ("", "{", "[]", {"Token": 1}, {"Nope": 1}, {}):
                 agent.put("/v1/agent/token/replication", body)
             agent.get("/v1/agent/token/default")
+            agent.put("/v1/agent/token/agent_recovery", {"Token": "<no value>"})
             for name in ("agent_recovery", "agent_master", "acl_agent_master_token"):
-                agent.put(f"/v1/agent/token/{name}", {"Token": f"as {name}"})
-                for secret in (f"as {name}", RECOVERY):
+                agent.put(f"/v1/agent/token/{name}", {"Token": f"as-{name}"})
+                for secret in (f"as-{name}", RECOVERY):
                     with agent.holding(secret, secret):
                         agent.get("/v1/agent/self", select=error_only)
             agent.put("/v1/agent/token/agent_recovery", {"Token": RECOVERY})

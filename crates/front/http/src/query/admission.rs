@@ -94,7 +94,10 @@ impl Admission<'_> {
         let mut admitted = Admitted::default();
         for (name, value) in sent.pairs {
             let (parameter, list) = match self.takes.find(&name) {
-                Some(parameter) if parameter.is_harmless => continue,
+                Some(parameter) if parameter.is_harmless => {
+                    self.check_filled(parameter, &value)?;
+                    continue;
+                }
                 Some(parameter) => (self.check_declared(parameter, &value)?, &mut admitted.declared),
                 None => match self.check_undeclared(&String::from_utf8_lossy(&name), &value)? {
                     Some(option) => (option, &mut admitted.passed_over),
@@ -134,10 +137,14 @@ impl Admission<'_> {
         known(self.takes, name).is_some_and(|parameter| parameter.kind == Kind::Flag)
     }
 
+    fn check_filled(&self, parameter: &Parameter, value: &[u8]) -> Result<(), BadQuery> {
+        let needs_value = self.is_write && parameter.kind != Kind::Flag && !parameter.may_be_empty;
+        if needs_value && value.is_empty() { Err(BadQuery::Empty(parameter.name)) } else { Ok(()) }
+    }
+
     fn check_declared(&self, parameter: &'static Parameter, value: &[u8]) -> Result<&'static Parameter, BadQuery> {
+        self.check_filled(parameter, value)?;
         match parameter.kind {
-            Kind::Flag => Ok(parameter),
-            _ if value.is_empty() && self.is_write && !parameter.may_be_empty => Err(BadQuery::Empty(parameter.name)),
             Kind::Words(words) if !value.is_empty() && !words.iter().any(|word| word.as_bytes() == value) => {
                 Err(BadQuery::UnknownWord(parameter.name, shown(value), words.join(", ")))
             }
@@ -153,6 +160,7 @@ impl Admission<'_> {
             return if is_unset { Ok(None) } else { Err(BadQuery::Enterprise(name, feature)) };
         }
         if name == DC.name {
+            self.check_filled(&DC, value)?;
             let is_elsewhere = is_strict && (self.is_remote)(&String::from_utf8_lossy(value));
             return if is_elsewhere { Err(BadQuery::OtherDatacenter(shown(value))) } else { Ok(None) };
         }

@@ -82,13 +82,13 @@ pub(crate) const fn words(name: &'static str, words: &'static [&'static str], me
     Parameter::new(name, Kind::Words(words), meaning)
 }
 
-pub(crate) const DC: Parameter = text("dc", "The datacenter to ask; by default the agent's.").or_empty();
+pub(crate) const DC: Parameter = text("dc", "The datacenter to ask; by default the agent's.");
 pub(crate) const CACHED: Parameter =
     flag("cached", "A client agent may answer lists of services and instances from its copy.");
 pub(crate) const WAIT: Parameter =
     Parameter::new("wait", Kind::Duration, "How long to wait: 5 minutes by default, and at most 10.");
 
-/// What every route takes. `docs/reference/http-api.md` explains them.
+/// What every route takes. `docs/reference/http-api.md` explains them. Some clients send an empty token for none.
 pub(crate) const EVERYWHERE: &[Parameter] =
     &[Parameter::new("token", Kind::Secret, "The secret of a token.").or_empty(), flag("pretty", "Indents JSON.")];
 

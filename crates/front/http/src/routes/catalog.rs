@@ -1,11 +1,13 @@
 //! Nodes and services: `/v1/catalog/`.
 
+use std::collections::BTreeMap;
+
 use quorate_api as api;
 use quorate_protocol::{FilterText, HealthQuery, Query, Refusal, calls, done};
 use quorate_state::{Operation, Reach};
+use serde_json::Value;
 
 use super::narrowing::{self, Instances};
-use super::replacement::Mentioned;
 use super::{Action, registration};
 use crate::ask::Ask;
 use crate::call::{Call, DECODE_FAILED, without_namespace};
@@ -85,12 +87,14 @@ pub(super) async fn register(mut call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Ready(call.json(&true)))
 }
 
-/// Go's client sends both ids empty to remove a node. Only one of them empty is a variable that was not set.
+/// To remove a node, Go's client sends both ids empty, and that of .NET both `null`. Only one of them like that is a
+/// variable that was not set.
 fn deregistration(body: &[u8]) -> Result<api::Deregistration, Refused> {
     let sent: api::Deregistration = without_namespace(body, DECODE_FAILED)?;
     if sent.service_id.is_empty() && sent.check_id.is_empty() {
-        let mentioned = Mentioned::in_body(body);
-        if mentioned.has("ServiceID") != mentioned.has("CheckID") {
+        let fields: BTreeMap<String, Value> = api::go_json::from_slice(body).unwrap_or_default();
+        let field = |name| fields.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value);
+        if field("ServiceID") != field("CheckID") {
             return Err(Refused::bad_request(
                 "The ServiceID or CheckID is empty; to remove the whole node, leave it out",
             ));

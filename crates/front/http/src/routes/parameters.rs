@@ -232,7 +232,7 @@ pub(super) const VERSIONS: &[Parameter] = &[
 pub(super) const AS_OF: &[Parameter] =
     &[text("at", "An index or a time.").required(), flag("recurse", "Reads all keys that start with `{key}`.")];
 pub(super) const UNDO: &[Parameter] = &[
-    text("prefix", "Only its keys with this prefix.").or_empty(),
+    text("prefix", "Only its keys with this prefix."),
     flag("partial", "Goes ahead without the keys that have a conflict or are missing."),
     DRY_RUN,
 ];
@@ -269,8 +269,7 @@ pub(super) const WRITE_ENTRY: &[Parameter] =
     &[number("cas", "Writes only if this is the entry's `ModifyIndex`. With 0, only if it doesn't exist.")];
 pub(super) const ENTRIES: &[Parameter] = &[filter!("a `service-defaults` entry, in a list of those")];
 pub(super) const DELETE_ENTRY: &[Parameter] = &[number("cas", "Deletes only if this is the entry's `ModifyIndex`.")];
-pub(super) const CHAIN: &[Parameter] =
-    &[text("compile-dc", "Compiles the chain as seen from this datacenter.").or_empty()];
+pub(super) const CHAIN: &[Parameter] = &[text("compile-dc", "Compiles the chain as seen from this datacenter.")];
 pub(super) const ROOTS: &[Parameter] = &[flag("pem", "Answers with one bundle of certificates.")];
 pub(super) const INTENTIONS: &[Parameter] = &[filter!("an intention")];
 pub(super) const ENDS: &[Parameter] = &[SOURCE, DESTINATION];

@@ -1,5 +1,7 @@
 //! Converts the bodies of registrations and transactions to what the state takes.
 
+use std::collections::BTreeMap;
+
 use quorate_api as api;
 use quorate_mesh::{parts, services};
 use quorate_protocol::validate;
@@ -38,21 +40,35 @@ pub(super) fn registration(body: api::Registration) -> Result<state::Registratio
     }
     let settings = service.iter().try_for_each(parts::check_settings);
     settings.map_err(|error| Refused::bad_request(error.to_string()))?;
-    service.iter().try_for_each(check_kind_and_ports).map_err(Refused::bad_request)?;
+    service.iter().try_for_each(check_usable).map_err(Refused::bad_request)?;
     service.iter().try_for_each(validate_service).map_err(Refused::internal)?;
     for definition in body.check.iter().chain(&body.checks).filter_map(|check| check.definition.part().ok()) {
         quorate_agent::validate_for_catalog(definition).map_err(|error| Refused::bad_request(error.0))?;
     }
     let checks = body.check.into_iter().chain(body.checks);
-    Ok(state::Registration {
-        skip_node_update: body.skip_node_update,
-        service,
-        checks: checks.map(|body| check(body).map(state::Check::with_kind)).collect::<Result<_, _>>()?,
-        node,
-    })
+    let checks = checks.map(|body| check(body).map(state::Check::with_kind)).collect::<Result<Vec<_>, _>>()?;
+    check_ids(&checks)?;
+    Ok(state::Registration { skip_node_update: body.skip_node_update, service, checks, node })
 }
 
-pub(super) fn check_kind_and_ports(service: &state::Service) -> Result<(), String> {
+/// Of two checks with one id, only the last would be stored. A check without an id goes by its name.
+fn check_ids(checks: &[state::Check]) -> Result<(), Refused> {
+    let mut by_id = BTreeMap::new();
+    for check in checks {
+        let id = if check.id.is_empty() { &check.name } else { &check.id };
+        if by_id.insert(state::fold(id), check).is_some_and(|earlier| earlier != check) {
+            return Err(Refused::bad_request(format!("Two different checks have the ID {}", quote(id))));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a new service that nobody could find or reach.
+pub(super) fn check_usable(service: &state::Service) -> Result<(), String> {
+    // The state refuses an id without a name, in Consul's words.
+    if service.id.is_empty() && service.name.trim().is_empty() {
+        return Err("The service needs a name, in Service.Service".to_owned());
+    }
     let ports = service.tagged_addresses.values().map(|tagged| tagged.port).chain([service.port]);
     validate::kind_and_ports(&service.kind, ports).map_err(|error| error.to_string())
 }

@@ -32,15 +32,15 @@ pub(super) enum Guarded {
 type Groups = &'static [&'static [&'static str]];
 
 /// The fields that a body has with a value other than `null`.
-pub(super) struct Mentioned(Vec<String>);
+struct Mentioned(Vec<String>);
 
 impl Mentioned {
-    pub(super) fn in_body(body: &[u8]) -> Self {
+    fn in_body(body: &[u8]) -> Self {
         let fields: BTreeMap<String, Value> = go_json::from_slice(body).unwrap_or_default();
         Self(fields.into_iter().filter(|(_, value)| !value.is_null()).map(|(name, _)| name).collect())
     }
 
-    pub(super) fn has(&self, field: &str) -> bool {
+    fn has(&self, field: &str) -> bool {
         self.0.iter().any(|name| name.eq_ignore_ascii_case(field))
     }
 }

@@ -14,7 +14,7 @@ use crate::error::DefinitionError;
 /// Why a check would not do what it says.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Ineffective {
-    #[error("TTL must be > 0 for TTL checks")]
+    #[error("it has no target, such as HTTP or TCP, and TTL must be > 0 for TTL checks")]
     Dropped,
     #[error("{0} and {1} cannot both be specified; a check does one thing, so define two")]
     TwoKinds(&'static str, &'static str),
@@ -177,7 +177,7 @@ mod tests {
     fn a_check_with_only_a_zero_duration_is_refused() {
         for check in [r#"{"TTL":"0s"}"#, r#"{"ttl":0}"#, r#"{"Interval":"0","HTTP":""}"#, r#"{"Timeout":"0ms"}"#] {
             for error in errors_in_service(check) {
-                assert!(error.ends_with(": TTL must be > 0 for TTL checks"), "{check}: {error}");
+                assert!(error.ends_with(" TTL must be > 0 for TTL checks"), "{check}: {error}");
             }
         }
     }
@@ -185,7 +185,7 @@ mod tests {
     #[test]
     fn a_check_that_says_nothing_is_no_check() {
         let zeros = r#"{"HTTP":"","Header":null,"TTL":0,"Interval":0,"Timeout":0,"DeregisterCriticalServiceAfter":0}"#;
-        for check in ["null", "{}", r#"{"TTL":null,"TLSSkipVerify":false}"#, zeros] {
+        for check in ["null", "{}", r#"{"TLSSkipVerify":false}"#, zeros, &zeros.replace('0', "null")] {
             let body: quorate_api::ServiceDefinition =
                 go_json::from_slice(format!(r#"{{"Name":"web","Check":{check}}}"#).as_bytes()).unwrap();
             assert_eq!(ServiceDefinition::try_from(body).unwrap().checks, [], "{check}");
