@@ -87,9 +87,8 @@ fn an_update_changes_only_the_lists_that_it_names() {
 fn emptying_a_field_takes_more_than_an_unset_variable() {
     let agent = Closed::start("clear");
     agent.acl("policy create -name=a -rules=acl=\"read\" -valid-datacenter=dc1");
-    for rules in ["", "@/dev/null"] {
-        assert!(agent.refusal(&format!("policy update -name=a -rules={rules}")).contains("-clear=rules"));
-    }
+    assert!(agent.refusal("policy update -name=a -rules=").contains("-rules is empty"));
+    assert!(agent.refusal("policy update -name=a -rules=@/dev/null").contains("-clear=rules"));
     assert!(agent.refusal("policy create -name=b -rules=@/dev/null").contains("The rules are empty"));
     let policy = agent.json("policy update -name=a -clear=datacenters");
     assert_eq!((&policy["Rules"], &policy["Datacenters"]), (&json!("acl=\"read\""), &Value::Null));
@@ -109,7 +108,7 @@ fn emptying_a_field_takes_more_than_an_unset_variable() {
     assert_eq!((&method["Description"], &method["DisplayName"]), (&Value::Null, &json!("M")));
     let rule = agent.json("binding-rule create -method=m -bind-name=x -selector=value.team==ops");
     let update = format!("binding-rule update -id={}", rule["ID"].as_str().unwrap());
-    assert!(agent.refusal(&format!("{update} -selector=")).contains("-clear=selector"));
+    assert!(agent.refusal(&format!("{update} -selector=")).contains("-selector is empty"));
     assert_eq!(agent.json(&format!("{update} -description=x"))["Selector"], "value.team==ops");
     assert_eq!(agent.json(&format!("{update} -clear=selector"))["Selector"], "");
 }

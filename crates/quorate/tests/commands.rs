@@ -237,9 +237,14 @@ fn an_import_says_which_keys_were_refused() {
     let scratch = Scratch::new("import-refused");
     let file = scratch.file("keys", &json(&[entry("huge/a", 900_000), entry("fine", 0), entry("huge/b", 900_000)]));
     let (code, output, errors) = agent.outcome(&["kv", "import", &format!("@{file}")]);
+    assert_eq!((code, output.as_str()), (Some(1), ""));
+    assert!(errors.starts_with("Error! Nothing was imported: key huge/b: "), "{errors}");
+    // No URL can have this key, so its size can't be checked beforehand.
+    let file = scratch.file("keys", &json(&[entry(r"huge\t", 900_000), entry("fine", 0)]));
+    let (code, output, errors) = agent.outcome(&["kv", "import", &format!("@{file}")]);
     assert_eq!((code, output.as_str()), (Some(1), "Imported: fine\n"));
-    let refused = Vec::from_iter(errors.lines().map(|line| line.split(':').next().unwrap()));
-    assert_eq!(refused, ["Error! Failed writing data for key huge/a", "Error! Failed writing data for key huge/b"]);
+    assert!(errors.starts_with("Error! Failed writing data for key huge"), "{errors}");
+    assert!(errors.ends_with("\n1 of 2 keys were imported: the first 2, except for those above\n"), "{errors}");
 }
 
 #[test]

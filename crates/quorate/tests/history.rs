@@ -192,7 +192,7 @@ fn an_empty_prefix_forgets_nothing() {
     let agent = Agent::start_in_memory(&[]);
     agent.tell(&["kv", "put", "a", "1"], b"");
     for words in [["set", "-exclude="], ["set", "-exclude=/"], ["purge", ""], ["purge", "/"]] {
-        assert!(agent.outcome(&[&["operator", "history"], &words[..]].concat()).2.contains("The prefix is empty"));
+        assert!(agent.outcome(&[&["operator", "history"], &words[..]].concat()).2.contains(" is empty"));
     }
     assert!(agent.tell(&["kv", "history", "-limit=1000", "a"], b"").contains("created"));
     agent.tell(&["operator", "history", "purge", "-all"], b"");

@@ -420,8 +420,9 @@ TLS = [
     case("tls cert create"),
     case("tls cert create -server -client"),
     case("tls cert create -client -node=n"),
-    case("tls cert create -client -ca="),
-    case("tls cert create -client -key="),
+    # All empty flags get the same message.
+    case("tls cert create -client -ca=", ours=(1, "", "-ca is empty; give it a value, or leave it out\n")),
+    case("tls cert create -client -key=", ours=(1, "", "-key is empty; give it a value, or leave it out\n")),
     case("tls cert create -server", ours=(0, SERVER_WARNING + CREATED, "")),
     case("tls cert create -client"),
     case("tls cert create -client -additional-ipaddress=10.0.0.1 -additional-dnsname=a.example -days=1"),

@@ -20,7 +20,7 @@ use quorate_cloud::Secret;
 pub use self::keys::{KEYS, Key};
 use self::values::Reader;
 use crate::entry::Origin;
-use crate::findings::{ConfigError, Finding, Findings};
+use crate::findings::{ConfigError, Findings};
 use crate::settings::{LogSettings, SyslogFacility, level_by_name};
 
 const HOUR: i64 = 3_600 * GoDuration::SECOND.0;
@@ -98,10 +98,6 @@ pub fn read(sources: Sources) -> Result<Settings, ConfigError> {
     let mut findings = Findings::default();
     let mut given = files::read(&sources.paths, &mut findings);
     for (key, text) in sources.flags {
-        // An unset shell variable must not send the secrets of all tokens to the working directory.
-        if key.path == "local_storage.path" && text.expose().trim().is_empty() {
-            findings.errors.push(Finding::about(&Origin::Flag(key.flag), "it must not be empty"));
-        }
         given.values.set(key.path, text.expose(), Origin::Flag(key.flag));
     }
     given.login_meta.extend(sources.login_meta);

@@ -175,3 +175,16 @@ pub(super) const HARMLESS: &[(&str, &str, &str)] = &[
     ("acl translate-rules", "token-accessor", "the line has it already"),
     ("operator autopilot set-config", "cleanup-dead-servers", "it is the default"),
 ];
+
+/// Flags for which the empty text is a value like any other.
+pub(super) const MAY_BE_EMPTY: &[&str] = &[
+    "description",
+    "display-name",
+    "reason",
+    "redundancy-zone-tag",
+    "segment",
+    "separator",
+    "token-locality",
+    "token-name-format",
+    "upgrade-version-tag",
+];

@@ -2,14 +2,14 @@
 //!
 //! The help lists all commands with their flags. Each command runs once as in [`lines`], and then once with each flag added. That
 //! must change what it sends or prints, if only to a refusal. So a new command or flag fails here until it has an effect, or a reason
-//! to have none.
+//! to have none. Then each flag is given without its value, and no request may go out.
 
 mod lines;
 mod recorder;
 
 use std::process::{Command, Stdio};
 
-use self::lines::{FILES, HARMLESS, LINES, NOT_RUN, PREPARATIONS};
+use self::lines::{FILES, HARMLESS, LINES, MAY_BE_EMPTY, NOT_RUN, PREPARATIONS};
 use self::recorder::Recorder;
 use crate::running::commands::{run, text};
 use crate::running::{Agent, QUORATE, Scratch};
@@ -153,6 +153,14 @@ impl Stage {
                 (true, false) => faults.push(format!("{command} ignores {flag}")),
                 (false, true) => faults.push(format!("{command} {flag} has an effect")),
                 _ => {}
+            }
+        }
+        for (name, _) in
+            flags(command).iter().filter(|(name, flag)| flag.contains('=') && !MAY_BE_EMPTY.contains(&&**name))
+        {
+            let emptied = self.run(&format!("{command} {} -{name}= {}", own_flags.join(" "), arguments.join(" ")));
+            if !emptied.requests.is_empty() || !emptied.errors.starts_with(&format!("-{name} is empty")) {
+                faults.push(format!("{command} takes -{name}="));
             }
         }
         if self.run(&format!("{command} {rest} x y z")) == plain {

@@ -4,7 +4,7 @@ use quorate_api::client::{Query, RawAnswer};
 use quorate_mesh::{Entry, Kind};
 use serde_json::Value;
 
-use super::connect::get;
+use super::connect::{self, get};
 use super::output::{Failure, load_text, no_arguments, note, print, print_raw, require};
 use super::{hidden, history};
 use crate::flags::{ConfigCommand, ConfigDeleteFlags, ConfigListFlags, ConfigReadFlags, ConfigWriteFlags};
@@ -102,9 +102,11 @@ async fn delete(flags: &ConfigDeleteFlags) -> Result<(), Failure> {
     let parameter = index.as_deref().map(|index| ("cas", index));
     let failed = format!("Error deleting config entry {id}");
     let client = flags.write.rest.agent.client().await?;
-    let answer = client.raw_delete_with(&format!("/v1/config/{id}"), parameter.as_slice()).await;
-    if answer.and_then(RawAnswer::success).map_err(Failure::of(&failed))?.starts_with(b"false") {
+    let path = format!("/v1/config/{id}");
+    let read = client.raw_get(&path, &[], &Query::default()).await.map_err(Failure::of(&failed))?;
+    if connect::delete(&client, &path, parameter.as_slice(), read.status != 404, &failed).await?.starts_with(b"false") {
         return Err(Failure::new(format!("Config entry not deleted: {id}")));
     }
-    print(format!("Config entry deleted: {id}"))
+    // A token may be allowed to delete a gateway's entry, but not to read it.
+    print(format!("Config entry deleted{}: {id}", if read.status == 200 { "" } else { ", if it existed" }))
 }

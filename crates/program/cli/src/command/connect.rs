@@ -86,8 +86,7 @@ impl TlsFlags {
             ("client-key", client_key),
             ("tls-server-name", tls_server_name),
         ];
-        let is_given = |value: &Option<String>| value.as_deref().is_some_and(|text| !input::trim(text).is_empty());
-        flags.into_iter().find(|(_, value)| is_given(value)).map(|(name, _)| name)
+        flags.into_iter().find(|(_, value)| value.is_some()).map(|(name, _)| name)
     }
 }
 
@@ -173,6 +172,21 @@ pub(super) async fn put(
     answer.map_err(Failure::of(failed))
 }
 
+/// Sends a DELETE, and returns the body of the answer. Servers answer alike whether or not there was anything to delete,
+/// so the caller passes what a read has found just before. The request goes out in any case: that read may be from a
+/// copy that lags behind.
+pub(super) async fn delete(
+    client: &Client,
+    path: &str,
+    parameters: &[(&str, &str)],
+    was_found: bool,
+    failed: &str,
+) -> Result<Bytes, Failure> {
+    let answer = client.raw_delete_with(path, parameters).await.and_then(|answer| answer.success());
+    let body = answer.map_err(Failure::of(failed))?;
+    if was_found { Ok(body) } else { Err(Failure::of(failed)("it does not exist")) }
+}
+
 /// Sends a GET, and decodes the JSON answer.
 pub(super) async fn get<T: DeserializeOwned>(
     client: &Client,
@@ -207,10 +221,10 @@ fn resolve(
     }
     let tls = tls(&flags.tls, &environment)?;
     let mut token = given(flags.token.as_ref(), "CONSUL_HTTP_TOKEN").unwrap_or_default();
-    // A token that was typed comes before the environment's. An empty -token-file switches the variable off too.
-    let is_typed = flags.token.as_ref().is_some_and(|token| !token.is_empty());
+    // A token that was typed comes before the environment's.
+    let is_typed = flags.token.is_some();
     let token_file = flags.token_file.clone().or_else(|| given(None, "CONSUL_HTTP_TOKEN_FILE").filter(|_| !is_typed));
-    if let Some(path) = token_file.filter(|path| !path.is_empty()) {
+    if let Some(path) = token_file {
         let content = input::read(&path);
         let content = content.map_err(|error| format!("Error loading token file: open {path}: {error}"))?;
         if !content.trim().is_empty() {
@@ -238,11 +252,9 @@ fn resolve(
     Ok((addresses, settings, tls))
 }
 
-/// The trimmed value of a flag, or else of a variable. An empty flag, which a script with an unset variable passes,
-/// counts as missing, as in Consul.
+/// The trimmed value of a flag, or else of a variable.
 fn given(flag: Option<&String>, name: &str, environment: &impl Fn(&str) -> Option<String>) -> Option<String> {
-    let filled = |text: &String| Some(input::trim(text).to_owned()).filter(|text| !text.is_empty());
-    flag.and_then(filled).or_else(|| filled(&environment(name)?))
+    flag.cloned().or_else(|| environment(name)).map(|text| input::trim(&text).to_owned())
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -310,10 +322,10 @@ mod tests {
     }
 
     #[test]
-    fn empty_flags_and_white_space_do_not_count() {
+    fn white_space_does_not_count() {
         let environment =
             [("CONSUL_HTTP_ADDR", "a:1"), ("CONSUL_HTTP_TOKEN", "\u{feff}t\r"), ("CONSUL_HTTP_SSL", "true ")];
-        let (address, settings, _) = resolved(&["-token=", "-datacenter=d\n"], &environment).unwrap();
+        let (address, settings, _) = resolved(&["-datacenter=d\n"], &environment).unwrap();
         assert_eq!((address.host_and_port(), address.is_tls()), ("a:1", true));
         assert_eq!((&*settings.token, &*settings.datacenter), ("t", "d"));
     }

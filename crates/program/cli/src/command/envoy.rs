@@ -32,7 +32,7 @@ const RESTART_OPTIONS: [&str; 4] =
     ["--restart-epoch", "--hot-restart-version", "--drain-time-s", "--parent-shutdown-time-s"];
 
 pub(super) async fn run(flags: &EnvoyFlags) -> Result<(), Failure> {
-    if given(&flags.unserved.node_name).is_some() {
+    if flags.unserved.node_name.is_some() {
         return Err(Failure::new("-node-name is not supported: a proxy must be registered with its own agent"));
     }
     let mut gateway = Gateway::of(&flags.gateway).map_err(Failure::new)?;
@@ -65,18 +65,13 @@ pub(super) async fn run(flags: &EnvoyFlags) -> Result<(), Failure> {
     Err(Failure::new(format!("Error running {}: {error}", flags.envoy_binary.display())))
 }
 
-/// In Go, an empty flag is the same as none.
-pub(super) fn given(flag: &Option<String>) -> Option<&str> {
-    flag.as_deref().filter(|text| !text.is_empty())
-}
-
 pub(super) fn or_variable(flag: &Option<String>, name: &str) -> Option<String> {
-    given(flag).map(str::to_owned).or_else(|| input::variable(name))
+    flag.clone().or_else(|| input::variable(name))
 }
 
 /// The value of `-proxy-id`, or else of its variable, which yields to `-sidecar-for`.
 pub(super) fn given_proxy_id(proxy_id: &Option<String>, sidecar_for: &Option<String>) -> Option<String> {
-    or_variable(proxy_id, "CONNECT_PROXY_ID").filter(|_| given(sidecar_for).is_none())
+    or_variable(proxy_id, "CONNECT_PROXY_ID").filter(|_| sidecar_for.is_none())
 }
 
 async fn proxy_id(flags: &EnvoyFlags, gateway: Option<&mut Gateway>, client: &Client) -> Result<String, Failure> {

@@ -115,11 +115,7 @@ async fn acl(ExplainAclFlags { accessor_id, rest }: &ExplainAclFlags) -> Result<
     }
     let mut parameters: Vec<_> =
         ["access", "resource", "name"].into_iter().zip(rest.arguments.iter().map(String::as_str)).collect();
-    if let Some(id) = accessor_id {
-        // An unset variable in a script must not get the answer for the script's own token.
-        require(id, "The value of -accessor-id is empty")?;
-        parameters.push(("accessor", id));
-    }
+    parameters.extend(accessor_id.as_deref().map(|id| ("accessor", id)));
     let decision = explain(rest, "/v1/acl/explain", &parameters, print_decision).await?;
     if decision.allowed { Ok(()) } else { Err(Failure::silent(exit::ACCESS_DENIED)) }
 }

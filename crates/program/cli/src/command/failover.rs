@@ -77,7 +77,7 @@ fn command(words: &[String]) -> Result<&'static FailoverCommand, String> {
     })
 }
 
-/// The value of a flag, or else that of a variable. An empty one counts as missing.
+/// The value of a flag, or else that of a variable.
 fn given(flag: Option<&String>, variable: &str) -> Option<String> {
-    flag.cloned().filter(|value| !value.is_empty()).or_else(|| input::variable(variable))
+    flag.cloned().or_else(|| input::variable(variable))
 }

@@ -34,9 +34,6 @@ pub(super) async fn import(mut flags: ImportFlags) -> Result<(), Failure> {
     };
     let url = url.clone();
     require(url.trim(), "The old Consul's address is empty")?;
-    if flags.prefix.as_deref() == Some("") {
-        return Err(Failure::new("-prefix is empty; for all keys write /, and for everything leave it out"));
-    }
     let transfer = Transfer {
         old: Endpoint::connect(old_flags(&mut flags, url)).await?,
         new: Endpoint::connect(new_flags(&flags)).await?,

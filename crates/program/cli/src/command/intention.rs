@@ -5,7 +5,7 @@ use quorate_mesh::Intention;
 use serde_json::{Map, Value, json};
 
 use super::config::load;
-use super::connect::{get, put};
+use super::connect::{self, get, put};
 use super::output::{Failure, columns, go_json, print, print_block, table};
 use super::{hidden, history};
 use crate::exit;
@@ -216,8 +216,9 @@ async fn matching(IntentionMatchFlags { source, destination, rest }: &IntentionM
 }
 
 async fn delete(flags: &EntryFlags) -> Result<(), Failure> {
-    let Address { path, parameters } = Address::of(&flags.arguments)?;
-    let answer = flags.agent.client().await?.raw_delete_with(&path, &parameters).await;
-    answer.and_then(RawAnswer::success).map_err(Failure::of("Error deleting the intention"))?;
+    let address = Address::of(&flags.arguments)?;
+    let client = flags.agent.client().await?;
+    let was_found = address.read(&client, &Query::default()).await?.is_some();
+    connect::delete(&client, &address.path, &address.parameters, was_found, "Error deleting the intention").await?;
     print("Intention deleted.")
 }

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_api::client::{Client, Error, PutCondition, Query, Write};
+use quorate_api::client::{Client, Error, PutCondition, Query, RawAnswer, Write};
 use quorate_api::{KvPair, TxnError, TxnKv, TxnOperation, TxnResult};
+use serde_json::{Value, json};
 
 /// The most operations in one transaction: what Consul up to 1.13 allows.
 pub(super) const OPERATIONS_MAX: usize = 64;
@@ -57,6 +58,42 @@ pub(super) async fn run(client: &Client, operations: Vec<TxnKv>) -> Result<Outco
         }
     }
     Ok(outcome)
+}
+
+/// Why the server would refuse one of these writes, as far as it can say without writing. Consul has no dry runs, so
+/// there this finds only a value that is too large.
+pub(super) async fn foresee_refusal(client: &Client, writes: &[TxnKv]) -> Result<Option<String>, Error> {
+    let largest = writes.iter().max_by_key(|write| value(write).len());
+    if let Some(largest) = largest {
+        // No key has this index, so the server checks the size and writes nothing.
+        let never = Write { flags: 0, condition: PutCondition::Cas(u64::MAX) };
+        if let Some(error) = client.kv_put(&largest.key, value(largest), &never).await.err().filter(is_too_large) {
+            return Ok(Some(format!("key {}: {error}", largest.key)));
+        }
+    }
+    // An agent that doesn't know dry runs would carry one out, so the first is empty.
+    if read_json(&dry_run(client, &[]).await?)["DryRun"] != true {
+        return Ok(None);
+    }
+    for batch in writes.chunks(OPERATIONS_MAX) {
+        let answer = dry_run(client, batch).await?;
+        match answer.status {
+            403 => return Ok(Some(String::from_utf8_lossy(&answer.body).into_owned())),
+            409 => return Ok(read_json(&answer)["Errors"][0]["What"].as_str().map(str::to_owned)),
+            _ => {}
+        }
+    }
+    Ok(None)
+}
+
+/// Tries to set these keys, without their values.
+async fn dry_run(client: &Client, writes: &[TxnKv]) -> Result<RawAnswer, Error> {
+    let steps = Value::from_iter(writes.iter().map(|write| json!({"KV": {"Verb": "set", "Key": write.key}})));
+    client.raw_put("/v1/txn", &[("dry-run", "")], steps.to_string().into()).await
+}
+
+fn read_json(answer: &RawAnswer) -> Value {
+    quorate_json::value(&answer.body).unwrap_or_default()
 }
 
 fn is_too_large(error: &Error) -> bool {

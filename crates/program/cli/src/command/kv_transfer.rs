@@ -17,8 +17,8 @@ use serde::{Deserialize, Serialize};
 
 use super::hidden;
 use super::history::read_past;
-use super::key_transactions::{OPERATIONS_MAX, run};
-use super::kv::key_of;
+use super::key_transactions::{OPERATIONS_MAX, foresee_refusal, run};
+use super::kv::{key_of, without_slash};
 use super::output::{Failure, go_json, note, print, print_raw, require, text_data, write};
 use super::progress::Progress;
 use super::snapshot::{cannot_open, read_archive};
@@ -115,7 +115,8 @@ fn print_export(pairs: &[KvPair<'_>]) -> Result<(), Failure> {
 /// On a terminal, up to this many keys are listed. For more, there is a counter instead.
 const LISTED_MAX: usize = 100;
 
-/// Writes keys. It stops after the first transaction with a key that the server refuses.
+/// Writes keys, unless the server says beforehand that it would refuse one. If it still does, this stops after that
+/// transaction.
 pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
     let count = flags.arguments.len();
     let mut arguments = flags.arguments.into_iter();
@@ -132,9 +133,16 @@ pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
         (Some(argument), None) => argument,
     };
     let mut keys = from_json(text_data(argument)?.as_bytes())?;
-    keys.iter_mut().for_each(|key| key.key = prefixed(&flags.prefix, &key.key));
+    keys.iter_mut().for_each(|key| key.key = prefixed(without_slash(&flags.prefix), &key.key));
+    check_repeats(&keys)?;
     let client = flags.agent.client().await?;
     let total = keys.len();
+    let nothing = "Error! Nothing was imported";
+    if total > 1
+        && let Some(reason) = foresee_refusal(&client, &keys).await.map_err(Failure::of(nothing))?
+    {
+        return Err(Failure::of(nothing)(reason));
+    }
     // Both together would mix on the screen.
     let is_terminal = std::io::stdout().is_terminal();
     let is_listed = !is_terminal || total <= LISTED_MAX;
@@ -143,8 +151,14 @@ pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
     let mut keys = keys.into_iter().peekable();
     let mut imported = 0;
     while keys.peek().is_some() {
-        let batch = keys.by_ref().take(OPERATIONS_MAX).collect();
-        let outcome = run(&client, batch).await.map_err(Failure::of("Error! Failed writing data"))?;
+        let batch = Vec::from_iter(keys.by_ref().take(OPERATIONS_MAX));
+        let count = batch.len();
+        let outcome = run(&client, batch).await.map_err(|error| {
+            let extent =
+                format!("The first {imported} of {total} keys were imported, and the next {count} may have been");
+            Failure::new(format!("Error! Failed writing data: {error}. {extent}"))
+        })?;
+        let tried = imported + count;
         imported += outcome.pairs.len();
         if is_listed {
             let keys = outcome.pairs.iter().map(|pair| printable::line(&pair.key));
@@ -156,7 +170,9 @@ pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
                 printable::line(&format!("Error! Failed writing data for key {}: {reason}", operation.key)).into_owned()
             };
             drop(progress);
-            return Err(Failure::new(outcome.refused.iter().map(line).collect::<Vec<_>>().join("\n")).multiline());
+            let extent = format!("{imported} of {total} keys were imported: the first {tried}, except for those above");
+            let lines = Vec::from_iter(outcome.refused.iter().map(line).chain((imported > 0).then_some(extent)));
+            return Err(Failure::new(lines.join("\n")).multiline());
         }
         if is_counted {
             progress.show(format_args!("Imported {imported} of {total} keys"));
@@ -182,12 +198,6 @@ fn from_json(json: &[u8]) -> Result<Vec<TxnKv>, Failure> {
     if entries.iter().flatten().any(|entry| entry.key.contains(char::REPLACEMENT_CHARACTER)) {
         quorate_json::value(json).map_err(Failure::of(failed))?;
     }
-    let mut by_key = HashMap::new();
-    for Imported { key, flags, value, .. } in entries.iter().flatten() {
-        if by_key.insert(key, (flags, value)).is_some_and(|earlier| earlier != (flags, value)) {
-            return Err(Failure::new(format!("Error! The key {key} has two different values; nothing was imported")));
-        }
-    }
     let decode = |entry: Imported| {
         require(&entry.key, "Error! An entry has no key; nothing was imported")?;
         let Imported { key, flags, value, .. } = entry;
@@ -198,6 +208,17 @@ fn from_json(json: &[u8]) -> Result<Vec<TxnKv>, Failure> {
         Ok(TxnKv { verb: "set".to_owned(), key, value: Some(Bytes64(value.into())), flags, ..TxnKv::default() })
     };
     entries.into_iter().flatten().map(decode).collect()
+}
+
+/// Of two values for one key, only the last would be stored.
+fn check_repeats(keys: &[TxnKv]) -> Result<(), Failure> {
+    let mut by_key = HashMap::new();
+    for write @ TxnKv { key, .. } in keys {
+        if by_key.insert(key, write).is_some_and(|earlier| earlier != write) {
+            return Err(Failure::new(format!("Error! The key {key} has two different values; nothing was imported")));
+        }
+    }
+    Ok(())
 }
 
 /// Joins a prefix and a key with one `/`.

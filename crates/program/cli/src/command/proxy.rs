@@ -9,7 +9,7 @@ use quorate_proxy::{Config, Endpoint, Inbound, Proxy, Registration, Source, Upst
 use quorate_scripts::child::Shutdown;
 use tokio::sync::watch;
 
-use super::envoy::{given, given_proxy_id, or_variable};
+use super::envoy::{given_proxy_id, or_variable};
 use super::output::{Failure, no_arguments, print, print_block};
 use crate::agent::Agent;
 use crate::flags::ProxyFlags;
@@ -18,7 +18,7 @@ const PREPARING: &str = "Error preparing configuration";
 
 pub(super) async fn run(flags: ProxyFlags, agent: &dyn Agent) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
-    if given(&flags.pprof_addr).is_some() {
+    if flags.pprof_addr.is_some() {
         return Err(Failure::new("-pprof-addr is not supported: it serves profiles of Go programs"));
     }
     let client = flags.http.local_client().await?;
@@ -62,7 +62,7 @@ async fn source(flags: &ProxyFlags, client: &Client) -> Result<Source, Failure> 
         (None, None) => return Ok(Source::Fixed(Box::new(config(flags)?))),
     };
     if !flags.upstream.is_empty()
-        || [&flags.service, &flags.listen, &flags.service_addr].into_iter().any(|flag| given(flag).is_some())
+        || [&flags.service, &flags.listen, &flags.service_addr].into_iter().any(|flag| flag.is_some())
     {
         let problem = "a registered proxy takes neither -service, -upstream, -listen nor -service-addr";
         return Err(Failure::of(PREPARING)(problem));
@@ -73,7 +73,9 @@ async fn source(flags: &ProxyFlags, client: &Client) -> Result<Source, Failure> 
 }
 
 fn config(flags: &ProxyFlags) -> Result<Config, Failure> {
-    let service = given(&flags.service)
+    let service = flags
+        .service
+        .as_deref()
         .ok_or("-service, -sidecar-for or -proxy-id must be specified")
         .map_err(Failure::of(PREPARING))?;
     print("    Configuration mode: Flags")?;
@@ -83,7 +85,7 @@ fn config(flags: &ProxyFlags) -> Result<Config, Failure> {
         print(format!("              Upstream: {} => {listen}", destination.name()))?;
         upstreams.push(Upstream::new(destination.clone(), listen.clone()));
     }
-    let inbound = match (given(&flags.listen), given(&flags.service_addr)) {
+    let inbound = match (flags.listen.as_deref(), flags.service_addr.as_deref()) {
         (Some(listen), Some(application)) => {
             print(format!("       Public listener: {listen} => {application}"))?;
             let listen = Endpoint::parse(listen).map_err(Failure::of("Invalid -listen"))?;
@@ -105,9 +107,9 @@ fn registration(flags: &ProxyFlags) -> Result<Option<Registration>, Failure> {
         return Ok(None);
     }
     let (Some(service), Some(Ok(Endpoint::Tcp(host, port)))) =
-        (given(&flags.service), given(&flags.listen).map(Endpoint::parse))
+        (flags.service.as_deref(), flags.listen.as_deref().map(Endpoint::parse))
     else {
         return Err(Failure::new("-register may only be specified with -service and -listen=[HOST]:PORT"));
     };
-    Ok(Some(Registration::new(service, given(&flags.register_id).unwrap_or_default(), &host, port)))
+    Ok(Some(Registration::new(service, flags.register_id.as_deref().unwrap_or_default(), &host, port)))
 }

@@ -18,7 +18,6 @@ use serde_json::Value;
 
 use self::rules::{Ports, Redirection};
 use super::connect::get;
-use super::envoy::given;
 use super::output::{Failure, print};
 use crate::flags::RedirectFlags;
 
@@ -34,7 +33,7 @@ pub(super) async fn run(flags: &RedirectFlags) -> Result<(), Failure> {
 
 async fn redirect(flags: &RedirectFlags) -> Result<(), Failure> {
     let mut redirection = of_flags(flags).map_err(Failure::new)?;
-    if let Some(id) = given(&flags.proxy_id) {
+    if let Some(id) = flags.proxy_id.as_deref() {
         let client = flags.agent.local_client().await?;
         let query = Query::default();
         let failed = format!("{NO_CONFIGURATION}: failed to fetch proxy service from Consul Agent");
@@ -45,14 +44,14 @@ async fn redirect(flags: &RedirectFlags) -> Result<(), Failure> {
         };
         add_proxy(&mut redirection, &proxy, &checks).map_err(Failure::of(NO_CONFIGURATION))?;
     }
-    apply(&redirection, given(&flags.netns)).map_err(Failure::of("Error setting up traffic redirection rules"))
+    apply(&redirection, flags.netns.as_deref()).map_err(Failure::of("Error setting up traffic redirection rules"))
 }
 
 fn of_flags(flags: &RedirectFlags) -> Result<Redirection, String> {
-    let user = given(&flags.proxy_uid).ok_or("-proxy-uid is required")?;
+    let user = flags.proxy_uid.as_deref().ok_or("-proxy-uid is required")?;
     let inbound_port = flags.proxy_inbound_port.unwrap_or_default();
     let outbound_port = flags.proxy_outbound_port.filter(|port| *port > 0).unwrap_or(OUTBOUND_PORT);
-    let has_id = given(&flags.proxy_id).is_some();
+    let has_id = flags.proxy_id.is_some();
     if !has_id && inbound_port == 0 {
         return Err("either -proxy-id or -proxy-inbound-port are required".into());
     }
@@ -69,7 +68,7 @@ fn of_flags(flags: &RedirectFlags) -> Result<Redirection, String> {
         excluded_outbound: parse_all("exclude-outbound-port", &flags.exclude_outbound_port)?,
         excluded_networks: parse_all("exclude-outbound-cidr", &flags.exclude_outbound_cidr)?,
         excluded_users: parse_all("exclude-uid", &flags.exclude_uid)?,
-        dns_address: given(&flags.consul_dns_ip).map(|text| parse("consul-dns-ip", text)).transpose()?,
+        dns_address: flags.consul_dns_ip.as_deref().map(|text| parse("consul-dns-ip", text)).transpose()?,
         dns_port: flags.consul_dns_port.filter(|port| *port > 0),
     })
 }

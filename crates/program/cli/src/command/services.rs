@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use quorate_api::client::Client;
 use quorate_api::go_json;
 use serde_json::{Map, Value, json};
 
 use super::connect::put;
+use super::hidden;
 use super::output::{Failure, note, print};
 use crate::flags::{ServicesDeregisterFlags, ServicesRegisterFlags};
 use quorate_config::definition::{Definition, DefinitionKind};
@@ -14,7 +16,7 @@ use quorate_config::definitions_of;
 
 /// Registers services with the agent.
 pub(super) async fn register(flags: ServicesRegisterFlags) -> Result<(), Failure> {
-    let services = match (flags.arguments.is_empty(), flags.name.is_empty()) {
+    let mut services = match (flags.arguments.is_empty(), flags.name.is_empty()) {
         (true, true) => {
             return Err(Failure::new("Service registration requires at least one argument or flags."));
         }
@@ -22,33 +24,73 @@ pub(super) async fn register(flags: ServicesRegisterFlags) -> Result<(), Failure
         (false, false) => return Err(Failure::new("Service registration requires arguments or -name, not both.")),
         (false, true) => of_files(&flags.arguments, refuse_other)?,
     };
+    let client = flags.agent.local_client().await?;
     // The agent judges a single service by itself.
     if services.len() > 1 {
-        services.iter().try_for_each(check)?;
+        check_all(&client, &services).await?;
+        // Only the agent knows whether it runs scripts. If it doesn't, it refuses the first service.
+        services.sort_by_key(|service| !service.values().any(has_script));
     }
-    let client = flags.agent.local_client().await?;
+    let mut registered = Vec::new();
     for mut service in services {
-        let own_token = service.remove("Token").and_then(|token| token.as_str().map(str::to_owned));
-        let own_token = own_token.filter(|token| !token.is_empty());
-        let name = service.get("Name").and_then(Value::as_str).unwrap_or_default().to_owned();
-        let failed = format!("Error registering service {name:?}");
+        let client = client_for(&client, &service);
+        service.remove("Token");
+        let name = text(&service, "Name");
+        let failed = match &registered[..] {
+            [] => format!("Error registering service {name:?}"),
+            earlier => format!("Error registering service {name:?}, after {} had been registered", earlier.join(", ")),
+        };
         let body = serde_json::to_vec(&service).map_err(Failure::of(&failed))?;
-        // The agent stores the request's token with the service, and would drop the one in the body.
-        let client = own_token.map_or_else(|| client.clone(), |token| client.with_token(&token));
         put(&client, "/v1/agent/service/register", &[], body, &failed).await?;
         print(format!("Registered service: {name}"))?;
+        registered.push(id_of(&service).to_owned());
     }
     Ok(())
 }
 
-/// Refuses a definition that the agent would refuse, so that the services before it aren't registered alone.
-fn check(service: &Map<String, Value>) -> Result<(), Failure> {
-    let name = service.get("Name").and_then(Value::as_str).unwrap_or_default();
-    let failed = format!("Error! Nothing was registered, because the service {name:?} is not valid");
-    let body = serde_json::to_vec(service).map_err(Failure::of(&failed))?;
-    let body: quorate_api::ServiceDefinition = go_json::from_request(&body).map_err(Failure::of(&failed))?;
-    quorate_mesh::parts::check_registration(&body).map_err(Failure::of(&failed))?;
-    quorate_agent::ServiceDefinition::try_from(body).map(drop).map_err(Failure::of(&failed))
+/// The agent stores the request's token with the service, and would drop one in the body.
+fn client_for(client: &Client, service: &Map<String, Value>) -> Client {
+    match text(service, "Token") {
+        "" => client.clone(),
+        token => client.with_token(token),
+    }
+}
+
+/// Refuses what the agent would refuse, so that the services before it aren't registered alone.
+async fn check_all(client: &Client, services: &[Map<String, Value>]) -> Result<(), Failure> {
+    let mut by_id = BTreeMap::new();
+    for service in services {
+        let name = text(service, "Name");
+        let failed = format!("Error! Nothing was registered, because of the service {name:?}");
+        let body = serde_json::to_vec(service).map_err(Failure::of(&failed))?;
+        let body: quorate_api::ServiceDefinition = go_json::from_request(&body).map_err(Failure::of(&failed))?;
+        quorate_mesh::parts::check_registration(&body).map_err(Failure::of(&failed))?;
+        quorate_agent::ServiceDefinition::try_from(body).map_err(Failure::of(&failed))?;
+        if by_id.insert(id_of(service), service).is_some_and(|earlier| earlier != service) {
+            return Err(Failure::of(&failed)(format_args!("two services have the ID {:?}", id_of(service))));
+        }
+        // If the agent can't say, the registration will.
+        if let Ok(false) = hidden::allows(&client_for(client, service), "service", "write", name).await {
+            return Err(Failure::of(&failed)("Permission denied"));
+        }
+    }
+    Ok(())
+}
+
+fn has_script(part: &Value) -> bool {
+    match part {
+        Value::Object(fields) => part["Args"].is_array() || fields.values().any(has_script),
+        Value::Array(items) => items.iter().any(has_script),
+        _ => false,
+    }
+}
+
+fn text<'a>(service: &'a Map<String, Value>, field: &str) -> &'a str {
+    service.get(field).and_then(Value::as_str).unwrap_or_default()
+}
+
+fn id_of(service: &Map<String, Value>) -> &str {
+    Some(text(service, "ID")).filter(|id| !id.is_empty()).unwrap_or_else(|| text(service, "Name"))
 }
 
 /// Removes services from the agent.
@@ -61,13 +103,8 @@ pub(super) async fn deregister(flags: ServicesDeregisterFlags) -> Result<(), Fai
             return Err(Failure::new("Service deregistration requires either -id or arguments, not both."));
         }
         _ => of_files(&flags.arguments, |_| Ok(()))?
-            .into_iter()
-            .map(|service| {
-                let text = |key: &str| service.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
-                let id = text("ID");
-                let name = text("Name");
-                if id.is_empty() { (name.clone(), name) } else { (id, name) }
-            })
+            .iter()
+            .map(|service| (id_of(service).to_owned(), text(service, "Name").to_owned()))
             .collect(),
     };
     let client = flags.agent.local_client().await?;

@@ -15,7 +15,7 @@ use std::path::Path;
 use quorate_ca::template::Profile;
 
 use self::certificate::{Ca, Created, Subject};
-use super::output::{Failure, print, print_block, require};
+use super::output::{Failure, print, print_block};
 use crate::flags::{HttpFlags, TlsCaCreateFlags, TlsCertCreateFlags};
 
 /// What Consul puts into the names of files for -domain.
@@ -69,8 +69,6 @@ pub(super) async fn rotate(flags: &HttpFlags) -> Result<(), Failure> {
 
 /// Creates a certificate that a CA signs.
 pub(super) fn create_certificate(flags: TlsCertCreateFlags) -> Result<(), Failure> {
-    require(&flags.ca, "Please provide the ca")?;
-    require(&flags.key, "Please provide the key")?;
     let wanted = [(flags.server, "server"), (flags.client, "client"), (flags.cli, "cli")];
     let wanted: Vec<&str> = wanted.iter().filter(|(flag, _)| flag.unwrap_or(false)).map(|(_, kind)| *kind).collect();
     let [kind] = wanted[..] else {

@@ -582,8 +582,10 @@ pub(crate) fn program(path: Option<&OsStr>) -> &'static str {
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Misuse> {
     let root = tree();
     let Rewritten { arguments, command, typed } = go_style::rewrite(&root, arguments)?;
+    let refuse = |violation: rules::Violation| Misuse::RuleError(violation.to_string());
+    rules::check_values(&command, &typed).map_err(refuse)?;
     let matches = root.try_get_matches_from(arguments).map_err(|error| go_style::misuse(&error))?;
-    rules::check(&command, &typed).map_err(|violation| Misuse::RuleError(violation.to_string()))?;
+    rules::check(&command, &typed).map_err(refuse)?;
     Root::from_arg_matches(&matches).map(|root| root.command).map_err(|error| go_style::misuse(&error))
 }
 

@@ -1,8 +1,12 @@
 //! Refuses flags that would have no effect, or a wider one than was meant, before a command starts.
 //!
+//! A script's variable may be unset, so no flag may be empty unless the table says so. The commands rely on that.
+//!
 //! Some commands check more by themselves, where they need Consul's words or the environment.
 
 mod table;
+
+use quorate_config::input;
 
 use self::table::{RULES, STALE_READERS};
 
@@ -50,8 +54,10 @@ enum Rule {
     Need(&'static [&'static str], &'static [&'static str]),
     /// With this flag, the others don't work.
     Excludes(&'static str, &'static [&'static str]),
-    /// These flags must have a value: the command does more without them, and a script's variable may be unset.
-    Filled(&'static [&'static str]),
+    /// For these flags, the empty text is a value like any other.
+    MayBeEmpty(&'static [&'static str]),
+    /// These flags can't be a slash alone, which is all that is left of `"$UNSET/"`.
+    NotRoot(&'static [&'static str]),
     /// These flags are shared with other commands, and don't apply to this one.
     Lacks(&'static [&'static str]),
 }
@@ -64,14 +70,28 @@ pub(super) enum Violation {
     #[error("-{0} and -{1} can't be used together")]
     Conflict(&'static str, &'static str),
     #[error("-{0} is empty; give it a value, or leave it out")]
-    Empty(&'static str),
+    Empty(String),
     #[error("-{flag} does not apply to \"quorate {command}\"")]
     Unused { flag: &'static str, command: String },
     #[error("-{0} is given twice, but takes only one value")]
     Repeated(String),
 }
 
-/// Checks the flags of a command, such as `kv put`.
+/// Refuses the empty flags of a command, such as `kv put`.
+pub(super) fn check_values(command: &str, typed: &[Typed]) -> Result<(), Violation> {
+    let line = Line { command, typed };
+    let is_refused = |name: &str, value: &str| match input::trim(value) {
+        "" => !rules_of(command).any(|rule| matches!(rule, Rule::MayBeEmpty(flags) if flags.contains(&name))),
+        value => {
+            value.trim_matches('/').is_empty()
+                && rules_of(command).any(|rule| matches!(rule, Rule::NotRoot(flags) if flags.contains(&name)))
+        }
+    };
+    let refused = typed.iter().find(|flag| line.values(&flag.name).any(|value| is_refused(&flag.name, value)));
+    refused.map_or(Ok(()), |flag| Err(Violation::Empty(flag.name.clone())))
+}
+
+/// Checks how the flags of a command fit together.
 pub(super) fn check(command: &str, typed: &[Typed]) -> Result<(), Violation> {
     let line = Line { command, typed };
     if !STALE_READERS.contains(&command) {
@@ -80,11 +100,12 @@ pub(super) fn check(command: &str, typed: &[Typed]) -> Result<(), Violation> {
     // The flags of an agent are settings, which later ones override.
     if command != "agent" {
         line.check_repetitions()?;
-        // With `-datacenter="$UNSET"`, a command would act on a different cluster.
-        line.check(&Rule::Filled(&["datacenter", "http-addr"]))?;
     }
-    let rules = RULES.iter().filter(|(commands, _)| commands.contains(&command)).flat_map(|(_, rules)| *rules);
-    rules.into_iter().try_for_each(|rule| line.check(rule))
+    rules_of(command).try_for_each(|rule| line.check(rule))
+}
+
+fn rules_of(command: &str) -> impl Iterator<Item = &'static Rule> {
+    RULES.iter().filter(move |(commands, _)| commands.contains(&command)).flat_map(|(_, rules)| *rules)
 }
 
 struct Line<'a> {
@@ -100,7 +121,7 @@ impl Line<'_> {
             Rule::Excludes(flag, others) => {
                 self.first_set(others).filter(|_| self.is_set(flag)).map(|other| Violation::Conflict(flag, other))
             }
-            Rule::Filled(flags) => flags.iter().find(|flag| self.is_blank(flag)).map(|flag| Violation::Empty(flag)),
+            Rule::MayBeEmpty(_) | Rule::NotRoot(_) => None,
             Rule::Lacks(flags) => {
                 self.first_set(flags).map(|flag| Violation::Unused { flag, command: self.command.to_owned() })
             }
@@ -130,11 +151,6 @@ impl Line<'_> {
 
     fn first_set(&self, flags: &[&'static str]) -> Option<&'static str> {
         flags.iter().copied().find(|flag| self.is_set(flag))
-    }
-
-    /// A slash is all that is left of `"$UNSET/"`.
-    fn is_blank(&self, name: &str) -> bool {
-        self.values(name).any(|value| value.trim().trim_matches('/').is_empty())
     }
 }
 

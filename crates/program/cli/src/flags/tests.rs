@@ -40,7 +40,6 @@ fn all_ways_to_write_a_flag_mean_the_same() {
         assert_eq!(put(text).cas, cas, "{text}");
     }
     assert_eq!((put("-flags=010 k").flags, put("-cas -modify-index 0x_ff k").modify_index), (8, 255));
-    assert_eq!(put("-session= k").session, "");
     assert_eq!(put("-acquire -session=a=b k").session, "a=b");
 }
 

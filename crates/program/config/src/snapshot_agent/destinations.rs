@@ -1,8 +1,10 @@
 //! Where snapshots go: the storage blocks at the top, and those in `backup_destinations`.
 
+use std::path::Path;
+
 use quorate_backup::Destination;
 
-use super::files::Given;
+use super::files::{EMPTY, Given};
 use super::values::Reader;
 use super::{azure, google, s3};
 use crate::findings::{Finding, Findings};
@@ -32,6 +34,12 @@ pub(super) fn all(given: &Given, findings: &mut Findings) -> Vec<Destination> {
     }
     if all.is_empty() {
         all.push(Destination::Directory(".".into()));
+    }
+    // Consul's sample file has the working directory and all buckets, empty. Unless a different place is filled in, a
+    // bucket may have gone missing, and the secrets of all tokens must not end up here instead.
+    if matches!(&all[..], [Destination::Directory(path)] if path == Path::new(".")) {
+        let buckets = given.empty.iter().filter(|(path, _)| STORES.iter().any(|(_, key, ..)| key == path));
+        findings.errors.extend(buckets.map(|(_, origin)| Finding::about(origin, EMPTY)));
     }
     all
 }

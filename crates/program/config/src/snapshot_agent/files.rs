@@ -12,15 +12,18 @@ use super::values::Values;
 use crate::entry::Origin;
 use crate::findings::{Finding, Findings};
 use crate::shape::is_comment;
-use crate::{file, keys, suggestions};
+use crate::{file, input, keys, suggestions};
 
 const DESTINATIONS: &str = "backup_destinations";
 const LOGIN_META: &str = "login.meta";
+pub(super) const EMPTY: &str = "it is empty; give it a value, or leave it out";
 
 /// What all files say.
 #[derive(Default)]
 pub(super) struct Given {
     pub(super) values: Values,
+    /// The keys that are empty, and may be.
+    pub(super) empty: Vec<(&'static str, Origin)>,
     pub(super) login_meta: BTreeMap<String, String>,
     /// The entries of `backup_destinations`.
     pub(super) destinations: Vec<(Origin, Values)>,
@@ -58,7 +61,12 @@ impl Walk<'_> {
             let path = format!("{prefix}{}", key.to_ascii_lowercase());
             if let Some(key) = KEYS.iter().find(|key| key.path == path) {
                 let text = self.text(&path, value);
-                given.values.set(key.path, &text, Origin::File(self.file.clone(), *line, key.path));
+                let origin = Origin::File(self.file.clone(), *line, key.path);
+                match input::trim(&text) {
+                    "" if key.may_be_empty => given.empty.push((key.path, origin)),
+                    "" => self.findings.errors.push(Finding::about(&origin, EMPTY)),
+                    text => given.values.set(key.path, text, origin),
+                }
             } else if path == LOGIN_META {
                 for member in self.members(value) {
                     given.login_meta.insert(member.key.clone(), self.text(&path, &member.value));

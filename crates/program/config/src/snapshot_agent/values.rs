@@ -22,12 +22,8 @@ pub(super) fn plain_name(text: &str) -> Option<String> {
 pub(super) struct Values(BTreeMap<&'static str, (String, Origin)>);
 
 impl Values {
-    /// An empty text counts as missing: templates leave those.
     pub(super) fn set(&mut self, path: &'static str, text: &str, origin: Origin) {
-        let text = input::trim(text);
-        if !text.is_empty() {
-            self.0.insert(path, (text.to_owned(), origin));
-        }
+        self.0.insert(path, (input::trim(text).to_owned(), origin));
     }
 }
 

@@ -40,9 +40,6 @@ async fn read(flags: BindingRuleReadFlags) -> Result<(), Failure> {
 
 async fn update(flags: BindingRuleUpdateFlags) -> Result<(), Failure> {
     require(&flags.which.id, "Cannot update a binding rule without specifying the -id parameter")?;
-    if let Some(selector) = &flags.rule.selector {
-        require(selector.trim(), "-selector is empty. To make the rule apply to all, use -clear=selector")?;
-    }
     let printer = Printer::new(&flags.rule.show)?;
     let routes = Routes::of(&flags.which.agent).await?;
     let id = routes.id(&BINDING_RULE, &flags.which.id).await?;

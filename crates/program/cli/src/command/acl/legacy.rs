@@ -45,7 +45,7 @@ pub(super) async fn rules_by_secret(flags: &HttpFlags, secret: &str) -> Result<S
     if secret.trim().is_empty() {
         return Err("Error reading token: the secret is empty".to_owned());
     }
-    let flags = HttpFlags { token: Some(secret.trim().to_owned()), token_file: Some(String::new()), ..flags.clone() };
+    let flags = HttpFlags { token: Some(secret.trim().to_owned()), token_file: None, ..flags.clone() };
     rules_at(&Routes::at(&flags).await.map_err(|failure| failure.to_string())?, "self").await
 }
 

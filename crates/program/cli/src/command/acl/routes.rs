@@ -4,6 +4,7 @@ use quorate_api::client::{Client, Error, Query, RawAnswer};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::command::connect;
 use crate::command::output::{Failure, print};
 use crate::flags::{AgentFlags, HttpFlags};
 
@@ -95,8 +96,13 @@ impl Routes {
 
     /// Deletes an entry and says so. `noun` is its kind as a sentence starts with it.
     pub(super) async fn delete(&self, noun: &str, route: &str, id: &str) -> Result<(), Failure> {
-        let deleted = self.client.raw_delete(&path(&format!("{route}/{id}"))).await.and_then(RawAnswer::success);
-        deleted.map_err(Failure::of(&format!("Error deleting {} {id:?}", noun.to_lowercase())))?;
+        let path = path(&format!("{route}/{id}"));
+        let failed = format!("Error deleting the {}", noun.to_lowercase());
+        let read = self.client.raw_get(&path, &[], &Query::default()).await.map_err(Failure::of(&failed))?;
+        // An id that names nothing is not repeated, since it may be a token's secret.
+        let failed = if read.status == 200 { format!("Error deleting {} {id:?}", noun.to_lowercase()) } else { failed };
+        // For a missing token or policy, the status is 403. Whoever really may not read it can't delete it either.
+        connect::delete(&self.client, &path, &[], !matches!(read.status, 403 | 404), &failed).await?;
         print(format!("{noun} {id:?} deleted successfully"))
     }
 
@@ -113,15 +119,13 @@ impl Routes {
         if prefix.len() == ID_LENGTH {
             return Ok(prefix.to_owned());
         }
-        // An empty prefix is a variable that a script has not set. It must not pick the only entry.
-        if prefix.is_empty() {
-            return Err(format!("The {} ID is empty", kind.short_noun));
-        }
         let entries: Vec<Identified> = self.get(kind.list, &[]).await?;
         let mut ids = entries.into_iter().map(|entry| entry.id).filter(|id| id.starts_with(prefix));
         match (ids.next(), ids.next()) {
             (Some(id), None) => Ok(id),
             (Some(_), Some(_)) => Err(format!("Partial {} ID is not unique", kind.short_noun)),
+            // It may be the token's secret.
+            (None, _) if kind.list == TOKEN.list => Err("No such token ID with this prefix".to_owned()),
             (None, _) => Err(format!("No such {} ID with prefix: {prefix}", kind.short_noun)),
         }
     }

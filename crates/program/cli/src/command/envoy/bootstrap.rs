@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::gateway::Gateway;
 use super::xds::{Agent, key_pair, socket_address, trusted};
-use super::{fragments, given, statistics, template};
+use super::{fragments, statistics, template};
 use crate::flags::EnvoyFlags;
 
 const AGENT: &str = "local_agent";
@@ -61,7 +61,7 @@ fn usual(flags: &EnvoyFlags, gateway: Option<&Gateway>, proxy: &Value, agent: &A
             },
         },
     });
-    if let Some(path) = given(&flags.admin_access_log_path).filter(|path| *path != "/dev/null") {
+    if let Some(path) = flags.admin_access_log_path.as_deref().filter(|path| *path != "/dev/null") {
         config["admin"]["access_log"] = json!([extension(
             "envoy.access_loggers.file",
             "access_loggers.file.v3.FileAccessLog",
@@ -102,7 +102,7 @@ fn agent_cluster(agent: &Agent) -> Value {
 fn own_listeners(flags: &EnvoyFlags, gateway: Option<&Gateway>, settings: &Value) -> Result<Vec<Value>, String> {
     let prometheus = &flags.prometheus;
     let backend = if prometheus.prometheus_backend_port.is_some() { BACKEND } else { ADMIN };
-    let ready = match given(&flags.envoy_ready_bind_address).zip(flags.envoy_ready_bind_port) {
+    let ready = match flags.envoy_ready_bind_address.as_deref().zip(flags.envoy_ready_bind_port) {
         Some((host, port)) if host.contains(':') => format!("[{host}]:{port}"),
         Some((host, port)) => format!("{host}:{port}"),
         None => {
@@ -149,7 +149,7 @@ fn prometheus_tls(flags: &EnvoyFlags) -> Result<Option<Value>, String> {
     let flags = &flags.prometheus;
     let [certificate, key, file, directory] =
         [&flags.prometheus_cert_file, &flags.prometheus_key_file, &flags.prometheus_ca_file, &flags.prometheus_ca_path]
-            .map(|flag| given(flag).map(Path::new));
+            .map(|flag| flag.as_deref().map(Path::new));
     let common = match (certificate, key, trusted(file, directory)?) {
         (None, None, None) => return Ok(None),
         (Some(certificate), Some(key), Some(ca)) => {

@@ -8,7 +8,6 @@ use quorate_config::template::interfaces::{self, InterfaceAddress};
 use quorate_mesh::Tree as _;
 use serde_json::{Value, json};
 
-use super::given;
 use crate::command::connect::{get, put};
 use crate::command::output::Failure;
 use crate::flags::GatewayFlags;
@@ -48,8 +47,8 @@ impl Gateway {
         let parse = |flag: &str, text: &str| {
             Address::parse(text, machine).map_err(|error| format!("invalid value {text:?} for flag -{flag}: {error}"))
         };
-        let lan = parse("address", given(&flags.address).unwrap_or(":"))?;
-        let wan = parse("wan-address", given(&flags.wan_address).unwrap_or(":"))?;
+        let lan = parse("address", flags.address.as_deref().unwrap_or(":"))?;
+        let wan = parse("wan-address", flags.wan_address.as_deref().unwrap_or(":"))?;
         let mut listeners = BTreeMap::new();
         for pair in &flags.bind_address {
             let missing = || format!("invalid value {pair:?} for flag -bind-address: it must be NAME=IP:PORT");
@@ -58,7 +57,7 @@ impl Gateway {
         }
         Ok(Self {
             kind,
-            service: given(&flags.service).unwrap_or(kind).to_owned(),
+            service: flags.service.as_deref().unwrap_or(kind).to_owned(),
             can_bind: [&lan, &wan].map(|it| machine.iter().any(|own| it.host.parse() == Ok(own.address))),
             lan,
             wan,
@@ -136,7 +135,7 @@ impl Gateway {
 
 /// The kind of service that the flags ask for, if it is a gateway.
 fn kind(flags: &GatewayFlags) -> Result<Option<&'static str>, &'static str> {
-    let kind = match (given(&flags.gateway), flags.mesh_gateway == Some(true)) {
+    let kind = match (flags.gateway.as_deref(), flags.mesh_gateway == Some(true)) {
         (Some(_), true) => {
             return Err("The mesh-gateway flag is deprecated and cannot be used alongside the gateway flag");
         }

@@ -10,7 +10,6 @@ use quorate_mesh::Tree as _;
 use regex::Regex;
 use serde_json::{Value, json};
 
-use super::given;
 use super::xds::Agent;
 use crate::flags::EnvoyFlags;
 
@@ -41,7 +40,7 @@ pub(super) fn fields(flags: &EnvoyFlags, proxy: &Value, agent: &Agent, usual: &V
         "AgentSocket": agent.address["pipe"]["path"], "AgentTLS": agent.tls.is_some(), "AgentCAPEM": ca.trim_matches('"'),
         "LocalAgentClusterName": resources["clusters"][0]["name"],
         "AdminBindAddress": admin["address"], "AdminBindPort": admin["port_value"],
-        "AdminAccessLogPath": given(&flags.admin_access_log_path).unwrap_or("/dev/null"), "AdminAccessLogConfig": [],
+        "AdminAccessLogPath": flags.admin_access_log_path.as_deref().unwrap_or("/dev/null"), "AdminAccessLogConfig": [],
         "StaticClustersJSON": joined(&resources.items("clusters")[1..]), "StaticSecretsJSON": "",
         "StaticListenersJSON": joined(resources.items("listeners")),
         "StatsSinksJSON": text(&usual["stats_sinks"]), "StatsConfigJSON": text(&usual["stats_config"]),

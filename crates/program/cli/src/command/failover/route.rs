@@ -3,7 +3,7 @@
 use quorate_base::percent::{self, AsciiSet};
 
 use super::given;
-use crate::flags::{FailoverCommand, FailoverFlags, Verb};
+use crate::flags::{FailoverCommand, FailoverFlags};
 
 /// How long a downtime or a maintenance lasts by default, as with orchestrator-client.
 const DURATION: &str = "10m";
@@ -24,8 +24,7 @@ pub(super) fn fill(command: &FailoverCommand, flags: &FailoverFlags) -> Result<S
     Ok(format!("{}{separator}{}", parts.join("/"), parameters.join("&")))
 }
 
-/// Refuses a flag that the route has no place for: `disable-global-recoveries -alias shop` would reach all clusters. A
-/// change also refuses an empty one, since it would then choose a server or a cluster by itself.
+/// Refuses a flag that the route has no place for: `disable-global-recoveries -alias shop` would reach all clusters.
 fn check_flags(command: &FailoverCommand, flags: &FailoverFlags) -> Result<(), String> {
     let FailoverFlags {
         instance,
@@ -71,15 +70,10 @@ fn check_flags(command: &FailoverCommand, flags: &FailoverFlags) -> Result<(), S
         ("path", path),
     ];
     let placeholders = Vec::from_iter(command.route.split(['{', '}', '[', ']']).skip(1).step_by(2));
-    let is_change = matches!(command.verb, Verb::Post | Verb::PostToLeader);
     for (name, value, synonyms) in named.into_iter().chain(others.map(|(name, value)| (name, value, &[][..]))) {
-        let Some(value) = value else { continue };
         let is_taken = placeholders.iter().any(|placeholder| *placeholder == name || synonyms.contains(placeholder));
-        if !is_taken && !value.is_empty() {
+        if value.is_some() && !is_taken {
             return Err(format!("{} does not take -{name}", command.name));
-        }
-        if is_taken && is_change && value.is_empty() {
-            return Err(format!("-{name} is empty; give it a value, or leave it out"));
         }
     }
     Ok(())

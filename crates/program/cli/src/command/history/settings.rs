@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::Horizon;
 use crate::command::connect::{get, put};
-use crate::command::output::{Failure, at_most_one, columns, note, print, print_block, require, table, text};
+use crate::command::output::{Failure, at_most_one, columns, note, print, print_block, table, text};
 use crate::flags::{HistoryCommand, HistorySetFlags, HttpFlags, PurgeFlags};
 
 const ROUTE: &str = "/v1/operator/history";
@@ -43,13 +43,12 @@ pub(in crate::command) async fn operate(command: HistoryCommand) -> Result<(), F
 async fn set(flags: HistorySetFlags) -> Result<(), Failure> {
     let failed = "Error changing the history's settings";
     check_scope(flags.exclude.iter().any(|prefix| prefix == "/"), flags.all)?;
-    let prefixes = |all: &[String]| all.iter().map(|it| key_prefix(it)).collect::<Result<Vec<_>, _>>();
     let body = json!({
         "KeepValues": flags.keep_values,
         "MaxBytes": flags.max_bytes,
         "MaxAge": flags.max_age,
-        "Exclude": prefixes(&flags.exclude)?,
-        "Include": prefixes(&flags.include)?,
+        "Exclude": flags.exclude,
+        "Include": flags.include,
     });
     let client = flags.http.client().await?;
     let answer = put(&client, ROUTE, &[], body.to_string().into(), failed).await?;
@@ -87,11 +86,6 @@ fn check_scope(is_everything: bool, all: Option<bool>) -> Result<(), Failure> {
         (false, true) => Err(Failure::new("Error! -all works only with the prefix /")),
         _ => Ok(()),
     }
-}
-
-fn key_prefix(given: &str) -> Result<String, Failure> {
-    require(given, "Error! The prefix is empty; for all keys, write /")?;
-    Ok(given.to_owned())
 }
 
 fn show(status: &Status) -> Result<(), Failure> {

@@ -65,7 +65,7 @@ async fn undo(flags: UndoFlags, scope: &Scope<'_>) -> Result<(), Failure> {
     let index: u64 = argument.parse().map_err(no_index)?;
     let mut parameters = Vec::new();
     if let Scope::Keys { prefix, allows_partial } = *scope {
-        parameters.push(("prefix", prefix));
+        parameters.extend((!prefix.is_empty()).then_some(("prefix", prefix)));
         parameters.extend(allows_partial.then_some(("partial", "")));
     }
     let client = flags.agent.client().await?;

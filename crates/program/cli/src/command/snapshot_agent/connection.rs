@@ -44,7 +44,7 @@ impl<'a> Connector<'a> {
             (&mut flags.tls.client_key, files.key_file),
             (&mut flags.tls.tls_server_name, files.tls_server_name),
         ] {
-            *flag = flag.as_deref().map(input::trim).filter(|text| !text.is_empty()).map(str::to_owned).or(value);
+            *flag = flag.take().or(value);
         }
         flags.stale.get_or_insert(files.stale);
         clients(&flags, None, |_| {})?;

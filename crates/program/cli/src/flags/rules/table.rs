@@ -1,6 +1,6 @@
 //! The rules of each command.
 
-use super::Rule::{self, Excludes, Filled, Lacks, Need};
+use super::Rule::{self, Excludes, Lacks, MayBeEmpty, Need, NotRoot};
 
 /// The commands that take `-stale`. The others write, or ask only the agent.
 pub(super) const STALE_READERS: &[&str] = &[
@@ -63,27 +63,31 @@ const SOURCE: &[&str] = &["http-addr", "datacenter", "stale", "namespace", "part
 /// Commands, and the rules that hold for each of them.
 pub(super) const RULES: &[(&[&str], &[Rule])] = &[
     (
-        &["acl auth-method update"],
-        &[Filled(&["config", "kubernetes-host", "kubernetes-ca-cert", "kubernetes-service-account-jwt"])],
+        &[
+            "acl auth-method create",
+            "acl auth-method update",
+            "acl binding-rule create",
+            "acl binding-rule update",
+            "acl policy create",
+            "acl policy update",
+            "acl role create",
+            "acl role update",
+            "acl token clone",
+            "acl token create",
+            "acl token update",
+        ],
+        &[MayBeEmpty(&["description"])],
     ),
-    (&["acl binding-rule create"], &[Filled(&["selector"])]),
-    (&["cluster init", "cluster join"], &[Filled(&["bind", "config-dir", "node", "unit"])]),
-    (&["cluster token create"], &[Excludes("new-datacenter", &["server", "uses"])]),
-    (&["acl binding-rule update"], &[Filled(&["bind-name"]), Excludes("clear", &["selector"])]),
-    (&["acl policy create"], &[Need(&["token-secret"], &["from-token"]), Filled(&["valid-datacenter"])]),
+    (
+        &["acl auth-method create", "acl auth-method update"],
+        &[MayBeEmpty(&["display-name", "token-locality", "token-name-format"])],
+    ),
+    (&["acl binding-rule update"], &[Excludes("clear", &["selector"])]),
+    (&["acl policy create"], &[Need(&["token-secret"], &["from-token"])]),
     (&["acl policy delete", "acl policy read", "acl role delete", "acl role read"], &[Excludes("id", &["name"])]),
     (
         &["acl policy update"],
-        &[
-            Filled(&["id", "valid-datacenter"]),
-            Excludes("clear=rules", &["rules"]),
-            Excludes("clear=datacenters", &["valid-datacenter"]),
-        ],
-    ),
-    (&["acl role update"], &[Filled(&["name"])]),
-    (
-        &["acl role update", "acl token update"],
-        &[Filled(&["templated-policy", "templated-policy-file", "append-templated-policy-file"])],
+        &[Excludes("clear=rules", &["rules"]), Excludes("clear=datacenters", &["valid-datacenter"])],
     ),
     (&["acl token read"], &[Excludes("self", &["id"])]),
     (
@@ -96,8 +100,19 @@ pub(super) const RULES: &[(&[&str], &[Rule])] = &[
         ],
     ),
     (&["acl translate-rules"], &[Need(&["datacenter", "stale"], &["token-accessor", "token-secret"])]),
+    (
+        &["agent"],
+        &[
+            // These switch off what a file has set.
+            MayBeEmpty(&["alt-domain", "data-dir", "encrypt", "join-token", "log-file", "pid-file", "ui-dir"]),
+            // Templates leave these empty for the default.
+            MayBeEmpty(&["node", "recursor", "segment"]),
+        ],
+    ),
     (&["catalog datacenters", "keyring"], &[Lacks(&["datacenter"])]),
     (&["catalog services"], &[Excludes("node", &["node-meta"])]),
+    (&["cluster init", "cluster join"], &[NotRoot(&["config-dir"])]),
+    (&["cluster token create"], &[Excludes("new-datacenter", &["server", "uses"])]),
     (
         &["connect envoy"],
         &[
@@ -116,10 +131,8 @@ pub(super) const RULES: &[(&[&str], &[Rule])] = &[
             Need(&["register-id"], &["register"]),
         ],
     ),
-    (&["connect redirect-traffic"], &[Need(SOURCE, &["proxy-id"]), Filled(&["netns"])]),
-    (&["event", "exec"], &[Filled(&["node", "service", "tag"])]),
-    (&["exec", "kv import", "kv undo", "operator datacenters accept"], &[Filled(&["prefix"])]),
-    (&["explain acl"], &[Filled(&["accessor-id"])]),
+    (&["connect redirect-traffic"], &[Need(SOURCE, &["proxy-id"])]),
+    (&["exec", "kv import", "kv undo", "operator datacenters accept"], &[NotRoot(&["prefix"])]),
     (
         &["grid show"],
         &[
@@ -136,6 +149,7 @@ pub(super) const RULES: &[(&[&str], &[Rule])] = &[
     (
         &["kv get"],
         &[
+            MayBeEmpty(&["separator"]),
             Need(&["separator"], &["keys"]),
             Excludes("keys", &["base64", "detailed"]),
             Excludes("recurse", &["separator"]),
@@ -155,10 +169,10 @@ pub(super) const RULES: &[(&[&str], &[Rule])] = &[
         &["login"],
         &[Excludes("type=oidc", &["bearer-token-file"]), Need(&["oidc-callback-listen-addr"], &["type=oidc"])],
     ),
-    (&["logout"], &[Filled(&["token", "token-file"])]),
-    (&["maint"], &[Filled(&["service"])]),
+    (&["maint"], &[MayBeEmpty(&["reason"])]),
+    (&["members"], &[MayBeEmpty(&["segment"])]),
     (&["migrate host", "migrate host-back", "migrate server-config"], &[Lacks(&["datacenter"])]),
-    (&["operator raft transfer-leader"], &[Filled(&["id"])]),
+    (&["operator autopilot set-config"], &[MayBeEmpty(&["redundancy-zone-tag", "upgrade-version-tag"])]),
     (&["rtt"], &[Excludes("wan", &["datacenter", "stale"])]),
     (
         &["services register"],
@@ -166,4 +180,5 @@ pub(super) const RULES: &[(&[&str], &[Rule])] = &[
     ),
     (&["snapshot inspect"], &[Need(&["kvdepth", "kvfilter"], &["kvdetails"])]),
     (&["tls ca create"], &[Need(&["additional-name-constraint"], &["name-constraint"])]),
+    (&["validate"], &[MayBeEmpty(&["data-dir"])]),
 ];

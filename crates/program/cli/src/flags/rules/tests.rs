@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use super::*;
-use crate::flags::{Misuse, go_style, names, parse, tree};
+use crate::flags::{Misuse, go_style, is_switch, names, parse, tree};
 
 /// The commands that can be run, each with its words.
 fn commands(command: &clap::Command) -> Vec<(&str, &clap::Command)> {
@@ -33,7 +33,7 @@ fn rules_name_only_commands_and_flags_that_exist() {
         let flags = rules.iter().flat_map(|rule| match *rule {
             Rule::Need(flags, needed) => [flags, needed].concat(),
             Rule::Excludes(flag, others) => [&[flag], others].concat(),
-            Rule::Filled(flags) | Rule::Lacks(flags) => flags.to_vec(),
+            Rule::MayBeEmpty(flags) | Rule::NotRoot(flags) | Rule::Lacks(flags) => flags.to_vec(),
         });
         for flag in flags {
             assert!(commands.iter().all(|command| has(command, flag)), "-{flag} of {commands:?}");
@@ -131,28 +131,28 @@ fn flags_without_an_effect_are_refused() {
     ] {
         assert_eq!(parse(words(line)).unwrap_err(), Misuse::RuleError(message.to_owned()), "{line}");
     }
-    for line in ["kv put -stale=false -session= k", "kv get -stale k", "exec -node=a -node=a x", "watch -tag=a -tag=b"]
-    {
+    for line in ["kv put -stale=false k", "kv get -stale k", "exec -node=a -node=a x", "watch -tag=a -tag=b"] {
         assert!(parse(words(line)).is_ok(), "{line}");
     }
 }
 
 #[test]
-fn an_empty_flag_never_widens_a_change() {
-    for (command, flag) in [
-        ("maint -enable", "service"),
-        ("exec", "node"),
-        ("event -name=deploy", "service"),
-        ("kv import", "prefix"),
-        ("kv undo", "prefix"),
-        ("logout", "token"),
-        ("acl binding-rule create", "selector"),
-        ("operator raft transfer-leader", "id"),
-        ("operator datacenters accept", "prefix"),
-    ] {
-        for value in ["", "/"] {
-            let refused = Misuse::RuleError(format!("-{flag} is empty; give it a value, or leave it out"));
-            assert_eq!(parse(words(&format!("{command} -{flag}={value}"))).unwrap_err(), refused, "{command}");
+fn no_flag_may_be_empty_unless_the_table_says_so() {
+    let root = tree();
+    for (command, definition) in commands(&root) {
+        let is_exempt = |name| rules_of(command).any(|it| matches!(it, Rule::MayBeEmpty(all) if all.contains(&name)));
+        let with_values = definition.get_arguments().filter(|flag| !is_switch(flag)).filter_map(clap::Arg::get_long);
+        for (name, value) in with_values.filter(|name| *name != "help").flat_map(|name| [(name, ""), (name, "\r")]) {
+            let line = go_style::rewrite(&root, words(&format!("{command} -{name}={value}"))).unwrap();
+            assert_eq!(check_values(command, &line.typed).is_ok(), is_exempt(name), "{command} -{name}");
         }
+    }
+}
+
+#[test]
+fn a_slash_alone_never_widens_a_change() {
+    for command in ["exec", "kv import", "kv undo", "operator datacenters accept"] {
+        let refused = Misuse::RuleError("-prefix is empty; give it a value, or leave it out".to_owned());
+        assert_eq!(parse(words(&format!("{command} -prefix=/"))).unwrap_err(), refused, "{command}");
     }
 }
