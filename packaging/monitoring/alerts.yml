@@ -98,26 +98,23 @@ groups:
           summary: "{{ $labels.instance }} uses over 80% of its file descriptors"
           description: "Raise the limit, or find the client that leaks connections."
 
-      # The certificates that servers issue to client agents last 72 hours. Older releases have only Consul's gauge.
+      # The certificates that a cluster issues to its nodes last 72 hours.
       - alert: QuorateCertificateExpiring
         expr: |
           quorate_certificate_expiry_seconds{job=~"quorate.*", certificate!="issued"} < 14 * 86400
-          or on (job, instance) consul_agent_tls_cert_expiry{job=~"quorate.*"} < 14 * 86400
-          and on (job, instance) consul_server_isLeader{job=~"quorate.*"}
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The certificate {{ or $labels.certificate `https` }} of {{ $labels.instance }} has less than 14 days left"
+          summary: "The certificate {{ $labels.certificate }} of {{ $labels.instance }} has less than 14 days left"
           description: "Renew it. The agent's log names it, and says how."
 
       - alert: QuorateCertificateNearlyExpired
         expr: |
           quorate_certificate_expiry_seconds{job=~"quorate.*"} < 12 * 3600
-          or on (job, instance) consul_agent_tls_cert_expiry{job=~"quorate.*"} < 12 * 3600
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The certificate {{ or $labels.certificate `https` }} of {{ $labels.instance }} has less than 12 hours left"
+          summary: "The certificate {{ $labels.certificate }} of {{ $labels.instance }} has less than 12 hours left"
           description: "Renew it. If the servers issue it, the agent's log says why that fails."
 
       - alert: QuorateReloadRefused

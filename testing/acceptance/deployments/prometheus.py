@@ -44,12 +44,7 @@ CASES = {
     "RequestPanicked": ("quorate_requests_panicked", "3+0", "0+1"),
     "RequestsLimited": ("consul_rpc_rate_limit_exceeded", "3+0", "0+1"),
 }
-# The same for metrics that raise these alerts too.
-MORE_CASES = {
-    "CertificateExpiring": ("consul_agent_tls_cert_expiry", "1300000-60", "1200000-60"),
-    "CertificateNearlyExpired": ("consul_agent_tls_cert_expiry", "1300000-60", "40000-60"),
-}
-HEALTHY = {metric: fine for metric, fine, _ in (*CASES.values(), *MORE_CASES.values())}
+HEALTHY = {metric: fine for metric, fine, _ in CASES.values()}
 HEALTHY |= {"consul_consul_members_servers": "3+0", "quorate_log_sync_count": "0+10", "process_max_fds": "1000+0"}
 ISSUED = "quorate_certificate_expiry_seconds issued"
 # By metric. A second word tells apart the series of one metric.
@@ -102,7 +97,7 @@ def each_alert_fires_on_its_fault_and_none_without(directory: pathlib.Path) -> N
     same({f"Quorate{name}" for name in CASES}, set(monitored.alerts()))
     single_server = HEALTHY | {"consul_consul_members_servers": "1+0", "consul_autopilot_failure_tolerance": "0+0"}
     tests = [rule_test(values, "absent(ALERTS)") for values in (HEALTHY, single_server)]
-    for name, (metric, _, bad) in (*CASES.items(), *MORE_CASES.items()):
+    for name, (metric, _, bad) in CASES.items():
         tests.append(rule_test(HEALTHY | {metric: bad}, f'count(ALERTS{{alertname="Quorate{name}", alertstate="firing"}})'))
     (directory / "rules.json").write_text(json.dumps({"rule_files": [str(MONITORING / "alerts.yml")], "tests": tests}))
     tools.run("promtool", "test", "rules", directory / "rules.json")
