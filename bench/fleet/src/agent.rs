@@ -12,7 +12,7 @@ use quorate_base::network::{RealNetwork, WithSource};
 use quorate_base::{Host, SplitMix64};
 use quorate_peer::{CallError, Endpoint, Identity, Outcome, Role, Target, Tls, TlsSettings};
 use quorate_protocol::{Ask, Body, Call, Refusal, Request, Retry, message};
-use quorate_state::FORMAT_OF_CHANGE_FEED;
+use quorate_state::FORMAT_BASELINE;
 use tokio::time::{Instant, sleep};
 
 use crate::servers::SERVERS;
@@ -169,7 +169,7 @@ impl Agent {
             Body::Ask(Ask { wait: Some(wait), .. }) => wait.at_most,
             _ => Duration::ZERO,
         };
-        let request = message::encode_request(&Request::local(body), FORMAT_OF_CHANGE_FEED)?;
+        let request = message::encode_request(&Request::local(body), FORMAT_BASELINE)?;
         let deadline = Instant::now() + wait + REQUEST_TIMEOUT;
         let call = quorate_peer::Call { kind: REQUEST, is_urgent: false, deadline, request };
         let reply = self.endpoint.call(&self.cluster.targets[server], call).await?;

@@ -177,7 +177,6 @@ def a_switch_needs_an_operator_who_accepts_its_losses(stage: Stage, _: Programs)
     session = put(stage.consul[0].address, "session/create")["ID"]
     stage.expect(SWITCH, 1, "as their agent: s1 (-accept-loss=sessions-on-servers)")
     stage.expect("switch -accept-loss=sessions-on-servers -stop-command=false", 1, "exit status 1")
-    stage.expect("switch -accept-losses -stop-command=false", 1, "exit status 1")
     put(stage.consul[0].address, f"session/destroy/{session}")
 
 
@@ -249,7 +248,7 @@ def back_refuses_what_would_harm_consul(stage: Stage, _: Programs) -> None:
     quorate, consul = stage.servers[0].address, stage.consul[0].address
     put(quorate, "config", {"Kind": "tcp-route", "Name": "newer"})
     put(consul, "kv/precious", 1)
-    stage.expect("back -accept-losses", 1, "tcp-route/newer", "not empty")
+    stage.expect("back", 1, "tcp-route/newer", "not empty")
     same([request(quorate, "DELETE", "config/tcp-route/newer")[0], request(consul, "DELETE", "kv/precious")[0]], [200, 200])
 
 

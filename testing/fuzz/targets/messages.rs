@@ -4,7 +4,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use quorate_protocol::codec::{FORMAT_FIRST, FORMAT_NEWEST};
+use quorate_protocol::codec::{FORMAT_BASELINE, FORMAT_NEWEST};
 use quorate_protocol::message::{decode_reply, decode_request, encode_reply, encode_request};
 use quorate_protocol::migration::{MigrationReply, MigrationRequest};
 
@@ -21,7 +21,7 @@ fuzz_target!(|bytes: &[u8]| {
         assert_eq!(MigrationReply::decode(&reply.encode()), Ok(reply));
     }
     if let Ok(reply) = decode_reply(bytes) {
-        for format in FORMAT_FIRST..=FORMAT_NEWEST {
+        for format in FORMAT_BASELINE..=FORMAT_NEWEST {
             let once = encode_reply(&reply, format);
             let twice = encode_reply(&decode_reply(&once).expect("what was written can be read"), format);
             assert_eq!(once, twice);

@@ -8,8 +8,8 @@ use std::time::Duration;
 use quorate_base::MemoryNetwork;
 use quorate_base::memory_network::Weather;
 use quorate_node::{Handle, LogWriter, start_cluster};
-use quorate_protocol::{FORMAT_AUTOMATIC_MAX, NodeId};
-use quorate_state::{FORMAT_NEWEST, FORMAT_OF_CHANGE_FEED};
+use quorate_protocol::NodeId;
+use quorate_state::{FORMAT_BASELINE, FORMAT_NEWEST};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
@@ -22,7 +22,7 @@ use crate::settings;
 const SERVERS_MAX: usize = 5;
 /// How long a node that stops gracefully waits for others.
 const GRACE: Duration = Duration::from_secs(5);
-/// Where releases are mixed, one in this many starts is of the older one. Most of the time all servers have the feed.
+/// Where releases are mixed, one in this many starts is of the older one.
 const OLDER_RELEASE_EVERY: u64 = 8;
 
 /// A cluster.
@@ -109,7 +109,7 @@ impl Cluster {
         let lot = life.host.random.number();
         if self.mixes_releases {
             let is_older = lot.is_multiple_of(OLDER_RELEASE_EVERY);
-            machine.format_newest = if is_older { FORMAT_OF_CHANGE_FEED - 1 } else { FORMAT_NEWEST };
+            machine.format_newest = if is_older { FORMAT_BASELINE } else { FORMAT_NEWEST };
         } else if lot.is_multiple_of(2) || self.has_acls {
             // Some get the newer program, either at first or at a restart.
             machine.format_newest = FORMAT_NEWEST;
@@ -117,7 +117,7 @@ impl Cluster {
         let mut config = quorate_node::Config {
             acl: self.has_acls.then(|| settings::acl(self.acl_ttl)),
             // Only a cluster that the older release has started can go back to it.
-            format_of_new_cluster: if self.mixes_releases { FORMAT_AUTOMATIC_MAX } else { FORMAT_NEWEST },
+            format_of_new_cluster: if self.mixes_releases { FORMAT_BASELINE } else { FORMAT_NEWEST },
             ..settings::node(machine, &life)
         };
         if let Some(consensus) = &mut config.consensus {

@@ -9,7 +9,7 @@ use quorate_base::panics::OrAbort as _;
 use quorate_consensus::{LogId, Membership};
 use quorate_node::Handle;
 use quorate_protocol::NodeId;
-use quorate_state::{FORMAT_FIRST, Format};
+use quorate_state::{FORMAT_BASELINE, Format};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -102,7 +102,7 @@ impl Machine {
             is_replacement: false,
             cluster: KeptCluster::default(),
             starts: 0,
-            format_newest: FORMAT_FIRST,
+            format_newest: FORMAT_BASELINE,
             running: None,
         }
     }

@@ -6,8 +6,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use quorate_node::Handle;
-use quorate_protocol::{FORMAT_AUTOMATIC_MAX, Role};
-use quorate_state::{CheckStatus, FORMAT_NEWEST, MEMBERSHIP_CHECK, State};
+use quorate_protocol::Role;
+use quorate_state::{CheckStatus, FORMAT_BASELINE, FORMAT_NEWEST, MEMBERSHIP_CHECK, State};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -170,8 +170,8 @@ impl Run {
     fn spawn_clients(&mut self) -> JoinSet<()> {
         let divisor = if self.plan.sabotage == Some(Sabotage::ShortSessions) { 4 } else { 1 };
         let mut writers = JoinSet::new();
-        if self.plan.sabotage == Some(Sabotage::HastyFormat) {
-            writers.spawn(clients::activate_format(self.router()));
+        if !self.plan.is_about_feed {
+            writers.spawn(clients::finalize_upgrade(self.router()));
         }
         if self.plan.sabotage == Some(Sabotage::LongLease) {
             for client in 0..READERS {
@@ -367,7 +367,7 @@ impl Run {
     /// use the expected format, and the catalog says that all nodes are alive.
     fn is_tidy(&self) -> bool {
         // Nobody finalizes the upgrade of a cluster that the older release has started.
-        let format = if self.plan.is_about_feed { FORMAT_AUTOMATIC_MAX } else { FORMAT_NEWEST };
+        let format = if self.plan.is_about_feed { FORMAT_BASELINE } else { FORMAT_NEWEST };
         let mut states = self.cluster.servers().filter_map(|server| Some(server.node()?.inside(u64::MAX)?.state));
         let is_alive = |state: &State, machine: &Machine| {
             state.check(&machine.name, MEMBERSHIP_CHECK).is_some_and(|check| check.status == CheckStatus::Passing)

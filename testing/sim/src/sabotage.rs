@@ -21,7 +21,7 @@ pub enum Sabotage {
     LongLease,
     /// One server receives different values from those that were written.
     AlteredEntries,
-    /// Somebody activates a format that not all servers can read.
+    /// The leader activates a format that not all servers can read.
     HastyFormat,
     /// Watchers are notified of only some changes.
     ForgottenWatchers,
@@ -41,7 +41,7 @@ pub enum Sabotage {
 const SLOWDOWN: u64 = 14;
 
 impl Sabotage {
-    /// Breaks a cluster that has not started yet. Three of the ways are up to the clients.
+    /// Breaks a cluster that has not started yet. Two of the ways are up to the clients.
     pub fn begin(self, cluster: &mut Cluster) {
         match self {
             Self::LyingDisks => cluster.servers().for_each(|server| server.disk.ignore_syncs()),
@@ -59,6 +59,7 @@ impl Sabotage {
             commits_old_terms: self == Self::OldTermCommits,
             trusts_leaders: self == Self::LongLease,
             removes_failed_voters: self == Self::HastyAutopilot,
+            assumes_newest_format: self == Self::HastyFormat,
             alters_entries_at: (self == Self::AlteredEntries).then_some(cluster.machines[0].id),
             ..Default::default()
         };

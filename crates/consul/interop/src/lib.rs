@@ -33,4 +33,4 @@ pub use quorate_node::extension::SendError;
 
 pub use self::migration::uses_own_servers;
 pub use self::start::{Interop, Settings, StartError, start};
-pub use self::transport::{ConsulDatacenters, ConsulListener, ConsulTransport, no_change_feed};
+pub use self::transport::{ConsulDatacenters, ConsulListener, ConsulTransport};

@@ -8,8 +8,7 @@ use quorate_node::Handle;
 use quorate_node::extension::SendError;
 use quorate_peer::ConsulHandler;
 use quorate_protocol::migration::{Depth, Finding};
-use quorate_protocol::{BoxFuture, Caller, ConsulServer, Refusal, Reply, Request};
-use quorate_state::FORMAT_OF_CHANGE_FEED;
+use quorate_protocol::{BoxFuture, Caller, ConsulServer, Reply, Request};
 use tokio::sync::mpsc;
 
 /// Opens the way to the servers of the Consul datacenter with this name.
@@ -38,13 +37,6 @@ pub trait ConsulTransport: Send + Sync + 'static {
 
     /// Checks that a server still responds. If it doesn't, the requests in flight to it fail.
     fn probe(&self, server: &ConsulServer);
-}
-
-/// The refusal of the change feed, after which callers use blocking queries. Other nodes recognize it by its first words.
-pub fn no_change_feed() -> Refusal {
-    Refusal::NeedsNewerFormat(format!(
-        "this needs format {FORMAT_OF_CHANGE_FEED}: Consul's servers have no change feed"
-    ))
 }
 
 /// Serves Consul's protocol on the server port.

@@ -230,7 +230,7 @@ async fn the_change_feed_is_refused_and_no_consul_server_is_blamed() {
     for datacenter in ["dc1", "dc2"] {
         let request = Request::local(Body::Ask(now(query.clone(), Consistency::STALE))).to(datacenter);
         let (outcome, asked) = agent.attempts(request, &[]).await;
-        assert!(matches!(outcome, Err(Refusal::NeedsNewerFormat(_))) && asked.is_empty(), "{outcome:?} {asked:?}");
+        assert!(matches!(outcome, Err(Refusal::NeedsOwnServers(_))) && asked.is_empty(), "{outcome:?} {asked:?}");
     }
     assert_eq!(agent.attempts(Request::local(Body::Servers), &[]).await, before);
 }

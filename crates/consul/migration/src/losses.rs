@@ -13,25 +13,17 @@ pub struct Loss {
     pub text: String,
 }
 
-/// The losses that the operator has accepted.
+/// The ids of the losses that the operator has accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Accepted {
-    /// Those with these ids.
-    Only(Vec<String>),
-    /// Whatever is found.
-    All,
-}
+pub struct Accepted(pub Vec<String>);
 
 impl Accepted {
     /// No loss is accepted.
-    pub const NONE: Self = Self::Only(Vec::new());
+    pub const NONE: Self = Self(Vec::new());
 
     /// Whether this one is accepted.
     pub fn covers(&self, loss: &Loss) -> bool {
-        match self {
-            Self::Only(ids) => ids.contains(&loss.id),
-            Self::All => true,
-        }
+        self.0.contains(&loss.id)
     }
 }
 

@@ -96,8 +96,7 @@ async fn the_change_feed_is_refused_without_a_call() {
     let (agent, received) = agent(Vec::new());
     let query = Subscription::new(vec![Query::Keys("a".into())]).unwrap().after(None);
     let reply = agent.ask(Body::Ask(Ask { query, consistency: Consistency::STALE, wait: None, near: None })).await;
-    let Err(SendError::Refused(Refusal::NeedsNewerFormat(text))) = &reply else { panic!("{reply:?}") };
-    assert!(matches!(Refusal::from_text(text.clone()), Refusal::NeedsNewerFormat(_)), "servers pass it on as text");
+    assert!(matches!(reply, Err(SendError::Refused(Refusal::NeedsOwnServers(_)))), "{reply:?}");
     assert!(received.lock().unwrap().is_empty());
 }
 

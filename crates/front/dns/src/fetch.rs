@@ -19,11 +19,6 @@ pub(crate) async fn fetch(node: &Handle, caller: Caller, name: &RemoteName, sett
     match tokio::time::timeout(TIMEOUT, ask(node, caller, name, settings)).await {
         Ok(Ok(fetched)) => fetched,
         Ok(Err(Refusal::NoPath)) => Fetched::default(),
-        Ok(Err(Refusal::NeedsNewerFormat(_)))
-            if matches!(name.subject, RemoteSubject::Mesh(_) | RemoteSubject::Ingress(_)) =>
-        {
-            Fetched::default()
-        }
         failure => {
             tracing::debug!(?name, ?failure, "a different datacenter did not answer");
             Fetched { missing: vec![name.datacenter.clone()], ..Fetched::default() }

@@ -15,7 +15,6 @@ use crate::call::Call;
 use crate::central;
 use crate::config_form::{self, ConfigForm};
 use crate::everywhere;
-use crate::older_servers::serve_or_nothing;
 use crate::options::Options;
 use crate::render::{Form, SummaryForm};
 use crate::reply::{self, Outcome, Refused, Reply, show_freshness};
@@ -67,15 +66,6 @@ pub(crate) async fn answer(call: Call, parse: Parse<'_>, accepts_gzip: bool) -> 
         // Boxed, so that other requests don't pay for this future's size.
         true => Box::pin(fresh_or_stale(&call, ask)).await,
         false if central::is_asked(&call, form) => Box::pin(central::serve(&call, ask)).await,
-        false
-            if matches!(form, Form::Config(ConfigForm::Entry | ConfigForm::Entries | ConfigForm::GatewayServices))
-                || matches!(
-                    ask.query,
-                    Query::MeshHealth(_) | Query::IngressHealth(_) | Query::MeshInstances { .. }
-                ) =>
-        {
-            Box::pin(serve_or_nothing(&call, ask)).await
-        }
         false => call.serve_in(remote.as_deref().unwrap_or_default(), protocol::Body::Ask(ask)).await,
     };
     let asker = Asker { pretty: call.pretty(), server: call.server, options, form, key, remote, accepts_gzip };

@@ -228,23 +228,6 @@ impl Call {
         Ok(Some(self.server.node.permissions_in(&datacenter, &self.caller()).await?))
     }
 
-    /// Asks a datacenter about the federation. Servers of older releases answer like those without a WAN pool.
-    pub(crate) async fn ask_federation<R>(&self, datacenter: &str, request: protocol::Call<R>) -> Result<R, Refusal> {
-        let (body, reader) = request.split();
-        match self.serve_in(datacenter, body).await.reply().await {
-            // Older servers send all of these as plain text.
-            Err(
-                Refusal::ConnectDisabled
-                | Refusal::NeedsNewerFormat(_)
-                | Refusal::NothingToRemove(_)
-                | Refusal::Unsendable(_)
-                | Refusal::RateLimited(_)
-                | Refusal::Other(_),
-            ) if self.server.node.has_older_servers() => Err(Refusal::NoPath),
-            reply => reader.read(reply?),
-        }
-    }
-
     /// This datacenter, then the others by distance.
     pub(crate) async fn datacenters(&self) -> Result<Vec<Box<str>>, Refused> {
         Ok(self.ask_in("", calls::datacenters()).await?)

@@ -1,9 +1,8 @@
 //! `?merge-central-config`: proxies in the catalog, with the central defaults of their destinations merged in.
 
-use quorate_protocol::{Ask, Body, Refusal, Request, Served, Waiting};
+use quorate_protocol::{Ask, Body, Request, Served, Waiting};
 
 use crate::call::Call;
-use crate::older_servers::serve_or_nothing;
 use crate::render::Form;
 
 pub(crate) fn is_asked(call: &Call, form: Form) -> bool {
@@ -22,8 +21,5 @@ pub(crate) async fn serve(call: &Call, ask: Ask) -> Served {
         let node = node.clone();
         Box::pin(async move { node.serve(request).await.reply().await })
     };
-    match call.server.node.ask_with_defaults(ask.clone(), Box::new(send)).await {
-        Served::Now(Err(Refusal::NeedsNewerFormat(_))) => serve_or_nothing(call, ask).await,
-        served => served,
-    }
+    call.server.node.ask_with_defaults(ask, Box::new(send)).await
 }

@@ -38,7 +38,6 @@ mod large;
 mod local;
 mod measure;
 mod networks;
-mod older_servers;
 mod options;
 mod origins;
 mod path;

@@ -209,8 +209,6 @@ impl Form {
                     Encoded { status: refused.status, content: Content::Text, body: refused.text.into_owned().into() }
                 }
             },
-            // The servers are of an older release.
-            (Self::Config(ConfigForm::Entry), _) => Encoded::text(StatusCode::NOT_FOUND, "Config entry not found"),
             (_, Answer::Key(None)) => Encoded::not_found(),
             (Self::RawKey, Answer::Key(Some(entry))) => {
                 Encoded { status: StatusCode::OK, content: Content::Raw, body: Bytes::copy_from_slice(&entry.value) }

@@ -112,8 +112,6 @@ pub enum Gap {
     NoAnswer(String),
     /// It is in the Raft configuration, but not in the gossip pool, so it was not contacted.
     NotInPool,
-    /// It answered, but its release can't be examined.
-    OlderRelease,
     /// It runs Consul.
     Consul,
     /// It answered, but then the examination failed for this reason.
@@ -205,7 +203,7 @@ impl Evidence {
         let shows_life = |path: &Path| {
             path.server_port == Some(Ok(())) || path.gossip_tcp.is_ok() || path.gossip_udp != UdpProbe::Silent
         };
-        matches!(node.examined, Ok(_) | Err(Gap::OlderRelease | Gap::Failed(_)))
+        matches!(node.examined, Ok(_) | Err(Gap::Failed(_)))
             || node.is_healthy == Some(true)
             || self.nodes.iter().filter_map(|other| other.path_to(node)).any(shows_life)
     }

@@ -21,14 +21,7 @@ fn a_dead_server_has_no_blocked_ports() {
 #[test]
 fn no_gap_is_passed_over_in_silence() {
     let reason = || "why".to_owned();
-    let gaps = [
-        Gap::NoAnswer(reason()),
-        Gap::NotInPool,
-        Gap::OlderRelease,
-        Gap::Consul,
-        Gap::Failed(reason()),
-        Gap::TooManyServers,
-    ];
+    let gaps = [Gap::NoAnswer(reason()), Gap::NotInPool, Gap::Consul, Gap::Failed(reason()), Gap::TooManyServers];
     for gap in gaps {
         assert_eq!(found_after(|it| it.nodes[1].examined = Err(gap.clone())), ["not-examined s1"], "{gap:?}");
         let found = found_after(|it| {
@@ -47,7 +40,7 @@ fn the_leaders_verdict_counts_only_for_a_server_that_was_not_examined() {
     assert_eq!(found_after(|it| it.nodes[1].is_healthy = Some(false)), NOTHING);
     let found = found_after(|it| {
         it.nodes[1].is_healthy = Some(false);
-        it.nodes[1].examined = Err(Gap::OlderRelease);
+        it.nodes[1].examined = Err(Gap::Failed("why".to_owned()));
     });
     assert_eq!(found, ["no-failure-tolerance s1", "server-unhealthy s1", "not-examined s1"]);
 }

@@ -282,7 +282,6 @@ impl Reader<'_> {
             }
             ConfigQuery::VirtualIps(service) => {
                 let found = if service.is_empty() {
-                    transparent::check_format(state)?;
                     state.virtual_ips().collect()
                 } else {
                     Vec::from_iter(state.virtual_ip(service))

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_state::{FORMAT_OF_VIRTUAL_IPS, Reach, State, VirtualIp, fold};
+use quorate_state::{Reach, State, VirtualIp, fold};
 
-use crate::context::{Checked, Context, ensure};
+use crate::context::Context;
 use crate::intentions;
 use crate::kinds::Kind;
 use crate::model::{Action, Reachable};
@@ -15,18 +15,9 @@ pub(crate) fn with_addresses(entry: &VirtualIp) -> Reachable {
     Reachable { name: entry.service.to_string(), virtual_ips, is_destination: false }
 }
 
-pub(crate) fn check_format(state: &State) -> Checked {
-    ensure!(
-        state.format() >= FORMAT_OF_VIRTUAL_IPS,
-        "virtual IPs need format {FORMAT_OF_VIRTUAL_IPS}; upgrade all servers, and run quorate operator upgrade finalize"
-    );
-    Ok(())
-}
-
 /// The services and destinations that a service may call, at least with some requests. This only decides what its proxy
 /// has a route to: the other end enforces the intentions.
 pub(crate) fn upstreams(state: &State, context: &Context<'_>, service: &str) -> Result<Vec<Reachable>, String> {
-    check_format(state)?;
     let mut decisions = BTreeMap::new();
     for intention in intentions::from_source(state, service) {
         let is_allowed = intention.action == Action::Allow || !intention.permissions.is_empty();

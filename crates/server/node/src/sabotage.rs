@@ -27,6 +27,8 @@ pub struct Sabotage {
     pub trusts_leaders: bool,
     /// The leader removes a failed voter without waiting for a replacement.
     pub removes_failed_voters: bool,
+    /// The leader activates a format without asking whether all servers read it.
+    pub assumes_newest_format: bool,
     /// This server receives different values from those that were written.
     pub alters_entries_at: Option<NodeId>,
     /// Secondaries don't tell a new primary about the tokens that were deleted.

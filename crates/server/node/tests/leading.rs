@@ -9,7 +9,7 @@ use quorate_archive::{ArchiveWriter, Contents};
 use quorate_base::metrics::{Registry, Value};
 use quorate_base::{Account, Host, MemoryDisk};
 use quorate_node::{Config, ConsensusConfig, Duty, Handle, Leader, Leadership, View};
-use quorate_protocol::codec::{FORMAT_FIRST, FORMAT_NEWEST};
+use quorate_protocol::codec::{FORMAT_BASELINE, FORMAT_NEWEST};
 use quorate_protocol::{
     Body, BoxFuture, Caller, Consistency, NodeId, Proposal, ProposeError, Refusal, Request, StatusFreshness, calls,
 };
@@ -105,16 +105,9 @@ async fn other_datacenters_hear_of_a_leader_as_soon_as_it_leads() {
 async fn the_newest_format_that_all_can_read_is_activated() {
     let node = start(Vec::new(), FORMAT_NEWEST).await;
     until(&node, "the format is active", |state| state.format() == FORMAT_NEWEST).await;
-    let older = start(vec![Arc::new(WriteTerm)], FORMAT_FIRST).await;
+    let older = start(vec![Arc::new(WriteTerm)], FORMAT_BASELINE).await;
     until(&older, "the server leads", |state| state.key(b"term").is_some()).await;
-    assert_eq!(state(&older).format(), FORMAT_FIRST);
-}
-
-#[tokio::test]
-async fn prepared_queries_are_refused_until_their_format_is_active() {
-    let older = start(Vec::new(), 3).await;
-    let response = older.propose(Operation::QueryCreate(Box::default())).await.unwrap();
-    assert!(format!("{response:?}").contains("this needs format 4"), "{response:?}");
+    assert_eq!(state(&older).format(), FORMAT_BASELINE);
 }
 
 /// A session on a node, which is tied to the node's health.

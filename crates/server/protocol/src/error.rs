@@ -75,9 +75,12 @@ pub enum Refusal {
     /// The server has no service identities. Clients look for these words, which are Consul's.
     #[error("Connect must be enabled in order to use this endpoint")]
     ConnectDisabled,
-    /// The request could not be sent or stored, because some server is of an older release.
+    /// The request could not be sent or stored, because some server is of the previous release.
     #[error("{0}")]
     NeedsNewerFormat(String),
+    /// Consul's servers can't do this.
+    #[error("{0}")]
+    NeedsOwnServers(String),
     /// The service or check doesn't exist, and the caller may not write its node.
     #[error("{0}")]
     NothingToRemove(String),
@@ -156,14 +159,14 @@ impl Refusal {
         Self::NothingToRemove(format!("Unknown {kind} ID '{id}'"))
     }
 
-    /// Whether the servers refused because they have no service identities: those are off, or the servers are too old.
-    pub fn is_without_mesh(&self) -> bool {
-        matches!(self, Self::ConnectDisabled | Self::NeedsNewerFormat(_))
-    }
-
     /// The error for something that Consul's servers can't do.
     pub fn needs_own_servers(what: impl std::fmt::Display) -> Self {
-        Self::Other(format!("{what} needs Quorate's servers, and this agent uses Consul's"))
+        Self::NeedsOwnServers(format!("{what} needs Quorate's servers, and this agent uses Consul's"))
+    }
+
+    /// The error for a subscription at Consul's servers, after which callers use blocking queries.
+    pub fn no_change_feed() -> Self {
+        Self::NeedsOwnServers("Consul's servers have no change feed".to_owned())
     }
 
     /// The error of a node that runs without gossip.

@@ -66,7 +66,7 @@ pub use permissions::{
     ACLS_TAG, Access, AclFilter, Bearer, DefaultPolicy, HIDDEN, Held, Holder, Permissions, Resource,
     rules_of_identities,
 };
-pub use placement::{FORMAT_OF_ZONES, Placement};
+pub use placement::Placement;
 pub use pool::{KeyRequest, PoolKeys, PoolReply, PoolStatistics};
 pub use query::{
     AclQuery, Answer, Evaluator, Execution, FilterText, HealthQuery, Indexed, Instance, LONG_BYTES, NODE_META_MAX,
@@ -88,4 +88,4 @@ pub use service_ca::{ServiceCaReply, ServiceRoots};
 pub use status::{ClusterHealth, Counts, Server, ServerHealth, Status};
 pub use tags::{ConsulServer, Member as PoolMember, Presence, Tags as PoolTags};
 pub use txn::{InvalidStep, Txn, TxnAnswer};
-pub use upgrade::{FORMAT_AUTOMATIC_MAX, Upgrade, UpgradeStage};
+pub use upgrade::{Upgrade, UpgradeStage};

@@ -1,10 +1,5 @@
 //! Read replicas and redundancy zones.
 
-use quorate_state::Format;
-
-/// The first format whose leaders know about read replicas and zones.
-pub const FORMAT_OF_ZONES: Format = 9;
-
 /// What a server is meant to do, besides keeping the data.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Placement {

@@ -51,6 +51,7 @@ impl Retry {
             | Refusal::AclsDisabled
             | Refusal::ConnectDisabled
             | Refusal::NeedsNewerFormat(_)
+            | Refusal::NeedsOwnServers(_)
             | Refusal::NothingToRemove(_)
             | Refusal::Unsendable(_)
             | Refusal::RateLimited(_)

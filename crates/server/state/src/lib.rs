@@ -32,6 +32,7 @@ mod tables;
 mod timeline;
 mod topic;
 mod types;
+pub mod upgrade;
 
 pub use apply::{
     QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, TXN_ANSWER_BYTES_MAX, validate_meta, validate_query, validate_tags,

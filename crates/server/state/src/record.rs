@@ -82,14 +82,14 @@ pub enum FederationRecord {
     Revoked(Revocation, Index),
 }
 
-/// The first format in which the read-only policy is built in.
-pub const FORMAT_OF_READ_ONLY_POLICY: Format = 9;
-
 /// The number of an encoding of commands and records, on disk and between servers. Higher ones can express more.
 pub type Format = u8;
 
-/// The format that every Quorate reads. A cluster writes it until all its servers can read a newer one.
+/// The format of an empty state, and of the first release.
 pub const FORMAT_FIRST: Format = 1;
+
+/// The newest format of the previous release. Every node reads it, and a leader activates it before it serves.
+pub const FORMAT_BASELINE: Format = 17;
 
 /// The newest format that this Quorate can read and write.
 pub const FORMAT_NEWEST: Format = 20;
@@ -102,30 +102,6 @@ pub const FORMAT_OF_JOINING_LATER: Format = 20;
 
 /// The first format whose commands have [premises](crate::Premise).
 pub const FORMAT_OF_PREMISES: Format = 19;
-
-/// The first format in which changes are recorded.
-pub const FORMAT_OF_HISTORY: Format = 16;
-
-/// The first format in which services get virtual IPs. It also adds the requests of gateways.
-pub const FORMAT_OF_VIRTUAL_IPS: Format = 15;
-
-/// The first format that can express the doctor's requests. It adds nothing that is stored.
-pub const FORMAT_OF_DOCTOR: Format = 14;
-
-/// The first format that can express requests for the change feed. It adds nothing that is stored.
-pub const FORMAT_OF_CHANGE_FEED: Format = 13;
-
-/// The first format that can express config entries, the CA of services, and queries about the mesh.
-pub const FORMAT_OF_MESH: Format = 9;
-
-/// The first format in which sessions set the status of the checks that follow them.
-pub const FORMAT_OF_SESSION_CHECKS: Format = 10;
-
-/// The first format that can express the names of tokens.
-pub const FORMAT_OF_TOKEN_NAMES: Format = 10;
-
-/// The first format that can express a migration from Consul.
-pub const FORMAT_OF_MIGRATION: Format = 11;
 
 /// The state's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

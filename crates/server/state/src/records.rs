@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use crate::apply::Staging;
-use crate::effects::Aspect;
 use crate::{AclEntry, Header, Index, Key, KeyEntry, Record, SessionId, State, Topic};
 
 impl State {
@@ -66,18 +65,6 @@ impl State {
             .chain(keys.tombstones().map(|(key, index)| Record::Tombstone(key.clone(), *index)))
             .chain(keys.delays().map(|(key, until_ms)| Record::LockDelay(key.clone(), *until_ms)))
             .chain(marks.iter().map(|(topic, index)| Record::Mark(topic.clone(), index)))
-    }
-
-    /// Releases up to 0.1.2 marked no service when its node changed.
-    fn mark_services_on_changed_nodes(&mut self) {
-        let loaded = self.clone();
-        for node in loaded.nodes().filter(|node| node.stamp.modified > node.stamp.created) {
-            for topic in loaded.services_on(&node.name).flat_map(|it| loaded.topics_of(it, Aspect::Registration)) {
-                if self.can_mark(&topic) && self.last_change(&topic) < node.stamp.modified {
-                    self.mark(&topic, node.stamp.modified);
-                }
-            }
-        }
     }
 
     /// Starts building a state from records.

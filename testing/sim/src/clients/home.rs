@@ -1,7 +1,7 @@
 //! The node to which the clients' sessions belong. No agent looks after it.
 
-use quorate_protocol::{Body, Caller, FORMAT_AUTOMATIC_MAX, Proposal, Reply};
-use quorate_state::{Node, Operation, Registration, Response};
+use quorate_protocol::{Body, Caller, Proposal, Reply};
+use quorate_state::{FORMAT_NEWEST, Node, Operation, Registration, Response};
 use tokio::time::timeout;
 
 use super::Router;
@@ -19,16 +19,16 @@ pub async fn register_home(mut router: Router) {
     }
 }
 
-/// Has a server activate the last automatic format, whether or not all servers can read it. No server should.
-pub async fn activate_format(mut router: Router) {
-    let body = Body::Propose(Proposal { operation: Operation::ActivateFormat(FORMAT_AUTOMATIC_MAX), term: None });
-    while !router.accounts.stopped() {
+/// Tries to finalize the upgrade until that has worked, which it must not while a server has the older release.
+pub async fn finalize_upgrade(mut router: Router) {
+    let body = Body::Propose(Proposal { operation: Operation::ActivateFormat(FORMAT_NEWEST), term: None });
+    loop {
         if let Some(node) = router.pick()
             && let Ok(reply) = timeout(TIMEOUT, serve_by(&node, Caller::itself(), body.clone())).await
             && matches!(reply, Some(Ok(Reply::Written(Response::Done))))
         {
             return;
         }
-        router.pause(50).await;
+        router.pause(2_000).await;
     }
 }

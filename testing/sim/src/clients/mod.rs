@@ -26,7 +26,7 @@ use quorate_protocol::NodeId;
 use tokio::time::Instant;
 
 pub use delays::{DelayedAttempt, measure_delays};
-pub use home::{activate_format, register_home};
+pub use home::{finalize_upgrade, register_home};
 pub use journal::write_journal;
 pub use locks::{LockOperation, take_locks};
 pub use operator::interfere;

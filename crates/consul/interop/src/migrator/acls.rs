@@ -8,7 +8,7 @@ use quorate_node::extension::{SendError, next_try, servers};
 use quorate_protocol::migration::RaftPeer;
 use quorate_protocol::tags::{Presence, Server};
 use quorate_protocol::{Caller, DefaultPolicy, Holder, Refusal, calls, message};
-use quorate_state::FORMAT_OF_MIGRATION;
+use quorate_state::FORMAT_BASELINE;
 use tokio::time::{Instant, timeout};
 
 use super::Migrator;
@@ -57,7 +57,7 @@ impl Migrator {
     async fn resolve_at(&self, server: &Server) -> Result<Holder, Refusal> {
         let failed = |error: &dyn ToString| Refusal::Other(error.to_string());
         let (request, reader) = calls::resolve().by(Caller::itself()).split();
-        let request = message::encode_request(&request, FORMAT_OF_MIGRATION);
+        let request = message::encode_request(&request, FORMAT_BASELINE);
         let reply =
             self.connections.ask(server.id, &server.raft_member(), request.map_err(|it| failed(&it))?, TIMEOUT).await;
         reader.read(message::decode_reply(&reply.map_err(|it| failed(&it))?).map_err(|it| failed(&it))??)

@@ -3,7 +3,6 @@
 
 mod acls;
 mod federation;
-mod finish;
 mod hand_back;
 mod join_check;
 mod joins;
@@ -164,7 +163,7 @@ impl extension::Migrator for Migrator {
     }
 
     fn finish(&self, epoch: u64) -> BoxFuture<'_, Result<(), MigrationError>> {
-        Box::pin(self.give_up_way_back(epoch))
+        Box::pin(async move { self.take(epoch, MigrationStep::Finish).await.map(drop) })
     }
 }
 

@@ -27,7 +27,7 @@ pub(crate) use self::follow::follow;
 pub(crate) use self::switch::Position;
 use self::switch::Switch;
 use crate::lan::Rules;
-use crate::transport::{ConsulTransport, no_change_feed};
+use crate::transport::ConsulTransport;
 
 /// Consul extends a wait by a random part of it, up to one in this many.
 const JITTER_FRACTION: u32 = 16;
@@ -250,7 +250,7 @@ impl Upstream for ConsulRoute {
     ) -> BoxFuture<'a, Result<Reply, SendError>> {
         if matches!(request.body, Body::Ask(Ask { query: Query::Changes(_), .. })) {
             // The transport would refuse it too, but the metrics would count a call.
-            Box::pin(std::future::ready(Err(SendError::Refused(no_change_feed()))))
+            Box::pin(std::future::ready(Err(SendError::Refused(Refusal::no_change_feed()))))
         } else if request.datacenter.is_empty() || *request.datacenter == *self.datacenter {
             Box::pin(self.send_locally(to, request, limit))
         } else {

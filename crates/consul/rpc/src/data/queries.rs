@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use quorate_consul_interop::no_change_feed;
 use quorate_protocol::{Answered, Ask, Query, Refusal, Reply};
 use quorate_state::Reach;
 use tokio::time::{Instant, sleep_until};
@@ -67,7 +66,7 @@ async fn answer(call: &Call, ask: &Ask) -> Result<Answered, Error> {
         Query::Autopilot => operator::autopilot(),
         Query::AllPrepared => prepared::all(),
         Query::Prepared(id) => return Box::pin(prepared::get(call, *id, ask)).await,
-        Query::Changes(_) => return Err(no_change_feed().into()),
+        Query::Changes(_) => return Err(Refusal::no_change_feed().into()),
         Query::Acl(_) | Query::Config(_) | Query::ServiceRoots => return Err(Refusal::wrong_reply().into()),
     };
     read.ask(call, ask).await

@@ -22,8 +22,8 @@ use quorate_dns::{
 use quorate_node::{Subject, Templates};
 use quorate_protocol::Execute;
 use quorate_state::{
-    Changes, Check, CheckStatus, Command, ConfigChange, ConfigEdit, FORMAT_OF_VIRTUAL_IPS, Node, Operation,
-    PreparedQuery, Reach, Registration, Response, Service, ServiceAddress, Stamp, State, Topic, Weights, parse_id,
+    Changes, Check, CheckStatus, Command, ConfigChange, ConfigEdit, Node, Operation, PreparedQuery, Reach,
+    Registration, Response, Service, ServiceAddress, Stamp, State, Topic, Weights, parse_id, upgrade,
 };
 
 use crate::transcripts::print;
@@ -78,7 +78,7 @@ impl Machine {
             "service" => self.service(&words),
             "check" => self.check(&words),
             "gateway" => self.gateway(&words),
-            "finalize" => self.carry_out(Operation::ActivateFormat(FORMAT_OF_VIRTUAL_IPS)),
+            "finalize" => self.carry_out(Operation::ActivateFormat(upgrade::VIRTUAL_IPS)),
             "connect" => self.carry_out(Operation::SetServiceCa(Box::default())),
             "query" => self.query(&words),
             "many" => self.many(words[0].parse().expect("a count"), words[1]),

@@ -32,7 +32,7 @@ fn segment(call: &Call) -> Option<Box<str>> {
 }
 
 pub(super) async fn datacenters(call: Call) -> Result<Outcome, Refused> {
-    let all = match call.ask_federation("", calls::wan_coordinates()).await {
+    let all = match call.ask_in("", calls::wan_coordinates()).await {
         Err(Refusal::NoPath) => return own_servers(call).await,
         reply => reply?,
     };

@@ -61,8 +61,7 @@ async fn datacenter(
     call: &Call,
     LinkStatus { datacenter: name, state, servers, round_trip, .. }: LinkStatus,
 ) -> api::Datacenter {
-    let replication = match tokio::time::timeout(REPORT_TIMEOUT, call.ask_federation(&name, calls::replication())).await
-    {
+    let replication = match tokio::time::timeout(REPORT_TIMEOUT, call.ask_in(&name, calls::replication())).await {
         Ok(Ok(copies)) => Some(copies.into_iter().map(copy).collect()),
         _ => None,
     };

@@ -2,7 +2,7 @@
 
 mod view;
 
-use quorate_protocol::{Call as NodeCall, Refusal, calls};
+use quorate_protocol::calls;
 
 pub(super) use self::view::DiagnosisView;
 use crate::call::Call;
@@ -11,7 +11,7 @@ use crate::reply::{Outcome, Refused};
 /// The status is 200 whatever is found. `ignore` lists codes, separated by commas. An unknown one is no error, because
 /// the client may be of a later release.
 pub(super) async fn get(call: Call) -> Result<Outcome, Refused> {
-    let diagnosis = ask(&call, calls::diagnose()).await?;
+    let diagnosis = call.ask(calls::diagnose()).await?;
     let ignore = call.parameters.first("ignore");
     let ignored: Vec<&str> = ignore.split(',').collect();
     Ok(Outcome::Ready(call.json(&DiagnosisView::of(&diagnosis, &ignored))))
@@ -19,17 +19,6 @@ pub(super) async fn get(call: Call) -> Result<Outcome, Refused> {
 
 /// A client reports that it has saved a snapshot.
 pub(super) async fn record_backup(call: Call) -> Result<Outcome, Refused> {
-    ask(&call, calls::announce_backup()).await?;
+    call.ask(calls::announce_backup()).await?;
     Ok(Outcome::empty())
-}
-
-/// Only a request to a different datacenter can need a format that the servers there don't read.
-async fn ask<R>(call: &Call, request: NodeCall<R>) -> Result<R, Refusal> {
-    let datacenter = call.parameters.first("dc");
-    call.ask_in(&datacenter, request).await.map_err(|refusal| match refusal {
-        Refusal::NeedsNewerFormat(_) => Refusal::Other(format!(
-            "datacenter {datacenter} has no doctor; that needs Quorate 0.1.3 or later on all its servers"
-        )),
-        other => other,
-    })
 }

@@ -115,7 +115,7 @@ async fn ask_through_server(
     request: KeyRequest,
     relay_factor: u8,
 ) -> Option<PoolKeys> {
-    let report = call.ask_federation(&datacenter, calls::keys_at_server(is_wan, request, relay_factor)).await;
+    let report = call.ask_in(&datacenter, calls::keys_at_server(is_wan, request, relay_factor)).await;
     match report {
         Err(Refusal::NoPath) if is_wan => None,
         report => Some(PoolKeys { datacenter, is_wan, report: report.map_err(|refusal| refusal.to_string()) }),

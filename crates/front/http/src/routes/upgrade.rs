@@ -15,12 +15,12 @@ use crate::stream::ClientAddress;
 #[serde(rename_all = "PascalCase")]
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Upgrade"))]
 pub(super) struct UpgradeView<'a> {
-    /// `complete`: no server reads a newer storage format. `mixed`: only some do. `activating`: all do, and it
-    /// becomes active by itself. `pending`: all do, and it waits to be finalized.
+    /// `complete`: no server reads a newer storage format. `mixed`: only some do. `pending`: all do, and it waits to
+    /// be finalized.
     state: &'static str,
     /// The format that is written. A client agent knows it from gossip, so it may be a moment behind.
     active_format: Format,
-    /// The newest storage format that any server reads, which finalizing activates. Formats 13 and 14 don't count.
+    /// The newest storage format that any server reads, which finalizing activates.
     newest_format: Format,
     /// The servers.
     servers: Vec<ServerView<'a>>,
@@ -77,7 +77,7 @@ pub(super) async fn finalize(call: Call) -> Result<Outcome, Refused> {
     let mut upgrade = upgrade(&call, Consistency::Default).await?;
     let format = upgrade.newest();
     match upgrade.stage() {
-        UpgradeStage::Complete | UpgradeStage::Activating => {}
+        UpgradeStage::Complete => {}
         UpgradeStage::Mixed => {
             let behind = Vec::from_iter(upgrade.behind());
             let text = format!("these servers are not known to read format {format}; upgrade them first: {behind:?}");

@@ -134,7 +134,6 @@ pub(crate) async fn start_on_host(settings: Settings, terms: Terms, account_byte
         parked_max: settings.parked_queries_max,
         cached_answer_bytes_max: 16 << 20,
         // Otherwise the member would get a tag for the format, a moment after the start.
-        format_automatic_max: FORMAT_NEWEST,
         ..Config::new(id, "n1", metrics.clone())
     };
     let (node, cluster) = start_cluster(config, cluster_of_one(&host), Vec::new(), &host).await.unwrap();

@@ -77,7 +77,7 @@ impl Followed {
     pub(crate) fn review(&self, token: &Token, permissions: &Permissions) {
         // Otherwise no server has answered, and `down_policy` says nothing about the token.
         if permissions.accessor().is_some() {
-            let shares = permissions.is_granted_the_catalog() && self.node.may_borrow_tokens();
+            let shares = permissions.is_granted_the_catalog() && !self.node.uses_consul_servers();
             token.set(Scope { shares, rules: permissions.rules_digest().copied() });
         }
     }
@@ -190,8 +190,8 @@ impl Followed {
         loop {
             let caller = self.tokens.borrow(lender).ok_or_else(Refusal::stopping)?;
             match self.read(&caller, input, wait).await {
-                // A server has gone back to an earlier release or to Consul, which doesn't know borrowed tokens.
-                _ if !self.node.may_borrow_tokens() => self.tokens.stop_sharing(),
+                // The agent has gone back to Consul, which doesn't know borrowed tokens.
+                _ if self.node.uses_consul_servers() => self.tokens.stop_sharing(),
                 Ok(read) => return Ok(read),
                 Err(refusal) if refusal.is_lasting_denial() => Tokens::exclude(lender),
                 Err(refusal) => {
@@ -223,7 +223,7 @@ fn after_failure(old: &Known, may_be_unknown: bool, refusal: &Refusal) -> Known 
     match (refusal, old) {
         (Refusal::Denied(Denial::Other(_)), _) => Known::Refused(refusal.to_string()),
         (_, Known::Found(_)) => old.clone(),
-        _ if refusal.is_without_mesh() => Known::Refused(refusal.to_string()),
+        (Refusal::ConnectDisabled, _) => Known::Refused(refusal.to_string()),
         (Refusal::Other(_), _) if may_be_unknown => Known::Found(Arc::new(Data::Json(Value::Null))),
         _ => Known::Unavailable(refusal.to_string()),
     }

@@ -88,7 +88,7 @@ async fn check(flags: &CheckFlags) -> Result<(), Failure> {
     let servers = Servers::connect(&flags.rest, None).await?.comparing(&flags.settings_addr);
     let overview = servers.overview().await?;
     let assessment = quorate_migration::check(&servers, &overview).await?;
-    let accepted = Accepted::Only(flags.losses.accept_loss.clone());
+    let accepted = Accepted(flags.losses.accept_loss.clone());
     print_block(text::assessment(overview.phase, &assessment, &accepted))?;
     text::unsupported(&overview).map(print_block).transpose()?;
     let is_ready = assessment.obstacles.is_empty() && assessment.losses.iter().all(|loss| accepted.covers(loss));
@@ -125,10 +125,7 @@ async fn move_to(goal: Phase, flags: &MoveFlags, stop_command: Option<StopComman
     // A wrong address or token needs no advice on how to recover.
     servers.overview().await?;
     let mut interruptions = Interruptions::listen()?;
-    let accepted = match flags.accept_losses {
-        Some(true) => Accepted::All,
-        Some(false) | None => Accepted::Only(losses.accept_loss.clone()),
-    };
+    let accepted = Accepted(losses.accept_loss.clone());
     let mut run = Run::new(&servers, Options { timeout: flags.timeout.to_std(), accepted });
     let interrupted = async {
         interruptions.next().await;

@@ -23,7 +23,6 @@ struct Upgrade {
 enum State {
     Complete,
     Mixed,
-    Activating,
     Pending,
 }
 
@@ -58,7 +57,6 @@ async fn finalize(flags: &HttpFlags) -> Result<(), Failure> {
     put(&client, &format!("{ROUTE}/finalize"), &[], Vec::new(), "Error finalizing the upgrade").await?;
     print(match state {
         State::Complete => format!("Nothing to finalize: format {newest_format} is active already"),
-        State::Activating => format!("Nothing to finalize: format {newest_format} becomes active by itself"),
         State::Mixed | State::Pending => format!("Finalized the upgrade: format {newest_format} is active"),
     })
 }
@@ -67,7 +65,6 @@ fn describe(Upgrade { state, active_format, newest_format, servers, waiting }: &
     let state = match state {
         State::Complete => "There is nothing to finalize.".to_owned(),
         State::Mixed => format!("Format {newest_format} waits until all servers read it."),
-        State::Activating => format!("Format {newest_format} becomes active by itself in a moment."),
         State::Pending => format!(
             "Format {newest_format} waits until something needs it, or until you run quorate operator upgrade finalize."
         ),

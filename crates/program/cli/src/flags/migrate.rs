@@ -135,9 +135,6 @@ pub(crate) struct CheckFlags {
 
 #[derive(Debug, Args)]
 pub(crate) struct MoveFlags {
-    /// Deprecated: accepts all losses, also those that you haven't seen. Use -accept-loss.
-    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
-    pub(crate) accept_losses: Option<bool>,
     /// How long the copy, or the steps before it, may take until the servers call the move off; 1s to 10m.
     #[arg(long, default_value = "30s", value_parser = go_duration, value_name = "DURATION")]
     pub(crate) timeout: GoDuration,

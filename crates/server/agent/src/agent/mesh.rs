@@ -25,7 +25,7 @@ impl Agent {
         self.look(|machine| self.may_register_service(machine, parent))?;
         let error = |refusal: Refusal| match refusal {
             Refusal::Denied(denial) => AgentError::Denied(denial.to_string()),
-            _ if refusal.is_without_mesh() => DefinitionError(format!("Connect.SidecarService: {NO_MESH}")).into(),
+            Refusal::ConnectDisabled => DefinitionError(format!("Connect.SidecarService: {NO_MESH}")).into(),
             _ => AgentError::Servers(refusal.to_string()),
         };
         self.find_mesh().await.map_err(error)?;
@@ -61,7 +61,7 @@ impl Agent {
                 // The sender is in `self`, so this is never an error.
                 let _ = changes.changed().await;
             } else if let Err(refusal) = self.find_mesh().await {
-                if refusal.is_without_mesh() && !std::mem::replace(&mut has_warned, true) {
+                if refusal == Refusal::ConnectDisabled && !std::mem::replace(&mut has_warned, true) {
                     tracing::warn!("services are registered without their proxies: {NO_MESH}");
                 }
                 back_off(&mut delay).await;
@@ -107,7 +107,7 @@ impl Agent {
                 Err(error) => {
                     seen = 0;
                     // Short failures are normal while the agent joins, or the servers elect.
-                    let lasts = delay == RETRY_MAX && !error.is_without_mesh();
+                    let lasts = delay == RETRY_MAX && error != Refusal::ConnectDisabled;
                     if lasts && !std::mem::replace(&mut has_warned, true) {
                         tracing::warn!(service = id, %error, "the central defaults of a proxy can't be read");
                     }

@@ -29,10 +29,6 @@ fn why(evidence: &Evidence, node: &Node) -> Option<(String, &'static str)> {
         Gap::NoAnswer(_) => (format!("{agent} can't use the server port"), ASK_THERE),
         Gap::NotInPool => (format!("not in the gossip pool of {agent}"), JOIN),
         Gap::Failed(why) => (reason(why), ASK_THERE),
-        Gap::OlderRelease => (
-            "that needs Quorate 0.1.3 or later".to_owned(),
-            "Upgrade one server at a time. `quorate operator upgrade status` shows the progress.",
-        ),
         Gap::Consul => (
             "Consul's servers can't be examined".to_owned(),
             "Check them by hand, or move to Quorate's servers; `quorate migrate check` says what that takes.",

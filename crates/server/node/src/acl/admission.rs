@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use quorate_protocol::{Body, Caller, CheckedBy, Consistency, Permissions, Proposal, ProposeError, ReadError, Refusal};
+use quorate_protocol::{Body, Caller, CheckedBy, Consistency, Permissions, ProposeError, ReadError, Refusal};
 use quorate_state::{Changes, Command, Operation, Response, State};
 
 use super::Acl;
@@ -24,7 +24,7 @@ impl Acl {
         let is_exempt = caller.is_itself() || self.config().is_none();
         let asks_servers = !caller.is_itself() && !self.role.is_server();
         let unlimited = || Ok(Permissions::all(caller.clone()));
-        let permissions = match self.checked_by(body) {
+        let permissions = match body.rules().checked_by {
             CheckedBy::OnlyServers if caller.is_itself() && self.role.is_server() => return unlimited(),
             CheckedBy::OnlyServers => return Err(Refusal::denied("only servers may ask this")),
             CheckedBy::Nobody => return unlimited(),
@@ -57,24 +57,11 @@ impl Acl {
         Ok(permissions)
     }
 
-    /// Servers activate the automatic formats themselves. Any later one is an operator's to finalize.
-    fn checked_by(&self, body: &Body) -> CheckedBy {
-        if let Body::Propose(Proposal { operation: Operation::ActivateFormat(format), .. }) = body
-            && *format > self.local.format_automatic_max
-        {
-            return CheckedBy::Leader;
-        }
-        body.rules().checked_by
-    }
-
-    /// Makes sure that this server leads. Even to be forwarded, ACL requests need the format that is active once the
-    /// ACL system is set up.
+    /// Makes sure that this server leads, and gives it a moment to set the ACL system up.
     pub(crate) async fn lead(&self, wait: LeaderWait) -> Result<Leading<'_>, ReadError> {
-        let led = self.role.lead(wait).await;
-        if self.role.is_server() {
-            self.acls_set_up().await;
-        }
-        led
+        let leader = self.role.lead(wait).await?;
+        self.acls_set_up().await;
+        Ok(leader)
     }
 
     /// The response to an operation that needs no permission because it can't change anything. Without this, anybody

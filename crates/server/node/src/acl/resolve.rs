@@ -8,7 +8,7 @@ use quorate_consensus::BoxFuture;
 use quorate_protocol::{
     Access, Bearer, Caller, Consistency, DefaultPolicy, Held, Holder, Permissions, ReadError, Refusal, Resource,
 };
-use quorate_state::{ANONYMOUS_TOKEN, FORMAT_OF_FEDERATION, State, Token, Topic};
+use quorate_state::{ANONYMOUS_TOKEN, State, Token, Topic};
 use tokio::time::{Instant, sleep};
 
 use super::cache::Source;
@@ -218,7 +218,7 @@ impl Acl {
     fn are_acls_set_up(&self) -> bool {
         let state = self.store.published();
         // A secondary has nothing to set up.
-        state.token(ANONYMOUS_TOKEN).is_some() || self.is_secondary() && state.format() >= FORMAT_OF_FEDERATION
+        state.token(ANONYMOUS_TOKEN).is_some() || self.is_secondary()
     }
 
     /// Gives the first leader of a cluster a moment to create the built-in entries and the initial management token.

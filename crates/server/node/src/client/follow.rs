@@ -11,7 +11,6 @@ use tokio::time::sleep;
 
 use super::views::Use;
 use super::{Client, Part, ViewKey};
-use crate::routing::lacks_feed;
 
 /// A view is dropped after going unread for this long, or up to twice as long.
 const IDLE: Duration = Duration::from_mins(3);
@@ -56,10 +55,10 @@ impl Client {
     }
 
     fn changes_after(&self, view_key: &ViewKey, cursor: Option<Cursor>) -> Option<Query> {
-        view_key.subject.queries().pop().filter(|_| self.router.has_feed())?.changes_after(cursor)
+        view_key.subject.queries().pop().filter(|_| !self.router.uses_upstream())?.changes_after(cursor)
     }
 
-    /// What a reply from the feed makes of a view. `None` if the server has no feed.
+    /// What a reply from the feed makes of a view. `None` if the server is Consul's.
     async fn apply(
         &self,
         view_key: &ViewKey,
@@ -67,7 +66,7 @@ impl Client {
         reply: Result<Answered, Refusal>,
     ) -> Result<Option<Arc<Part>>, Refusal> {
         let changes = match reply {
-            Err(refusal) if lacks_feed(&refusal) => return Ok(None),
+            Err(Refusal::NeedsOwnServers(_)) => return Ok(None),
             reply => reply?.answer,
         };
         let is_long = changes.answer.is_long();

@@ -69,7 +69,7 @@ impl Client {
                 host.spawn(task);
             }
         });
-        let (route, outages) = ToServers::new(links.peers.clone(), local.format_newest, rate, registry);
+        let (route, outages) = ToServers::new(links.peers.clone(), rate, registry);
         let router = Arc::new(Router::new(local.clone(), route.clone(), links));
         local.host.spawn(route::reconnect(Arc::downgrade(&route), Arc::downgrade(&router), outages));
         let sender = router.clone();

@@ -6,7 +6,6 @@ use std::time::Duration;
 use quorate_base::metrics::{Counter, Registry};
 use quorate_consensus::{BoxFuture, NodeId};
 use quorate_protocol::{Body, Consistency, RateLimited, ReadError, Refusal, Reply, Request, StatusFreshness};
-use quorate_state::{FORMAT_FIRST, Format};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
@@ -19,7 +18,6 @@ const RETRY: Duration = Duration::from_millis(250);
 
 pub(super) struct ToServers {
     peers: Option<Arc<dyn Peers>>,
-    format_newest: Format,
     pub(super) contact: Contact,
     pub(super) marks: Marks,
     throttle: Option<Throttle>,
@@ -33,7 +31,6 @@ impl ToServers {
     /// The route, and the receiver for [`reconnect`].
     pub(super) fn new(
         peers: Option<Arc<dyn Peers>>,
-        format_newest: Format,
         rate: Option<RequestRate>,
         registry: &Registry,
     ) -> (Arc<Self>, mpsc::Receiver<()>) {
@@ -41,7 +38,7 @@ impl ToServers {
         let throttle = rate.map(Throttle::new);
         let throttled = registry.counter("consul.client.rpc.exceeded");
         let (contact, marks) = Default::default();
-        (Arc::new(Self { peers, format_newest, contact, marks, throttle, throttled, outages }), receiver)
+        (Arc::new(Self { peers, contact, marks, throttle, throttled, outages }), receiver)
     }
 
     pub(super) fn no_state(&self) -> ReadError {
@@ -74,10 +71,6 @@ impl Route for ToServers {
 
     fn regained(&self) -> Option<BoxFuture<'_, ()>> {
         Some(Box::pin(self.contact.regained()))
-    }
-
-    fn format(&self) -> Format {
-        self.peers.as_ref().map_or(FORMAT_FIRST, |peers| peers.format().min(self.format_newest))
     }
 
     fn prepare(&self, request: &mut Request) -> Result<(), Refusal> {

@@ -5,13 +5,12 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use quorate_doctor::Finding;
-use quorate_protocol::{Caller, Consistency, Query, Refusal, calls};
-use quorate_state::FORMAT_OF_DOCTOR;
+use quorate_protocol::{Caller, Consistency, Refusal, calls};
 use tokio::time::timeout;
 
 use super::Doctor;
 use super::direct::{ANSWER_TIMEOUT, Unanswered};
-use crate::routing::members::{Member, Presence, Server};
+use crate::routing::members::{Member, Presence};
 
 /// How long a client agent waits for its usual server before it asks all of them.
 const USUAL_SERVER_TIMEOUT: Duration = Duration::from_millis(300);
@@ -61,25 +60,17 @@ impl Doctor {
     /// Returns the first decision of any server.
     async fn ask_all_servers(&self, caller: &Caller) -> Result<Decision, Refusal> {
         let servers = self.other_own_servers();
+        // This needs just `operator:read`, and no leader.
+        let call = calls::describe_node().by(caller.clone());
         let mut answers: FuturesUnordered<_> =
-            servers.iter().map(|server| self.ask_for_decision(server, caller)).collect();
+            servers.iter().map(|it| self.ask_until_answered(it, call.clone())).collect();
         while let Some(answer) = answers.next().await {
             match answer {
-                Ok(()) => return Ok(Decision::Allowed),
+                Ok(_) => return Ok(Decision::Allowed),
                 Err(Unanswered::Refused(denial @ Refusal::Denied(_))) => return Err(denial),
                 Err(_) => {}
             }
         }
         Ok(Decision::Undecided(quorate_doctor::without_servers()))
-    }
-
-    /// Sends a request that needs just `operator:read`. All releases know the query, but a server refuses it after a
-    /// restart until it has found a leader.
-    async fn ask_for_decision(&self, server: &Server, caller: &Caller) -> Result<(), Unanswered> {
-        if server.format_newest >= FORMAT_OF_DOCTOR {
-            return self.ask_until_answered(server, calls::describe_node().by(caller.clone())).await.map(drop);
-        }
-        let query = calls::read(Query::Autopilot, Consistency::STALE).by(caller.clone());
-        self.ask_until_answered(server, query).await.map(drop)
     }
 }

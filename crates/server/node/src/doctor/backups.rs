@@ -19,7 +19,6 @@ use futures_util::future::{join, join_all};
 use quorate_base::panics::OrAbort as _;
 use quorate_base::{Disk, text_file};
 use quorate_protocol::{Caller, Refusal, calls};
-use quorate_state::FORMAT_OF_DOCTOR;
 use tokio::time::timeout;
 
 use super::Doctor;
@@ -74,14 +73,14 @@ impl Doctor {
         }
         let call = calls::record_backup().by(self.caller_for_servers(caller));
         let mut servers = self.other_own_servers();
-        servers.retain(|server| server.presence == Presence::Alive && server.format_newest >= FORMAT_OF_DOCTOR);
+        servers.retain(|server| server.presence == Presence::Alive);
         let others = join_all(servers.iter().map(|server| self.ask(server, call.clone(), ANSWER_TIMEOUT)));
         let (own, others) = join(timeout(ANSWER_TIMEOUT, self.record_backup()), others).await;
         if matches!(own, Ok(Ok(()))) || others.iter().any(Result::is_ok) {
             return Ok(());
         }
         let denial = others.into_iter().find_map(|answer| answer.err()?.into_denial());
-        let unrecorded = "no server has recorded the backup; that needs one that is up and runs Quorate 0.1.3 or later";
+        let unrecorded = "no server has recorded the backup; that needs one that is up";
         Err(denial.unwrap_or_else(|| Refusal::Other(unrecorded.to_owned())))
     }
 

@@ -63,7 +63,7 @@ impl Doctor {
     pub(super) async fn ask<R>(&self, to: &Server, call: Call<R, Request>, limit: Duration) -> Result<R, Unanswered> {
         let (request, reader) = call.split();
         let format = to.format_newest.min(self.local.format_newest);
-        let bytes = message::encode_request_up_to(&request, format).map_err(Refusal::from)?;
+        let bytes = message::encode_request(&request, format).map_err(Refusal::from)?;
         let peers = self.role.router().peers().ok_or_else(Refusal::stopping)?;
         // The call's own deadline is later, so that a timeout always reads the same.
         let answer = timeout(limit, peers.ask(to.id, &to.raft_member(), bytes, 2 * limit)).await;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use futures_util::future::{OptionFuture, join, try_join};
 use quorate_doctor::{ClockOffset, Examined, Gap};
 use quorate_protocol::{Caller, Consistency, ServerHealth, Status, StatusFreshness, calls};
-use quorate_state::FORMAT_OF_DOCTOR;
 use tokio::time::{Instant, timeout};
 
 use super::Doctor;
@@ -19,7 +18,7 @@ pub(super) struct Visit {
     pub(super) examined: Result<Examined, Gap>,
 }
 
-/// What a server knows about the others. Servers of all releases can say that.
+/// What a server knows about the others.
 #[derive(Default)]
 pub(super) struct View {
     pub(super) status: Option<Status>,
@@ -60,9 +59,6 @@ impl Doctor {
     }
 
     async fn examine_server(&self, server: &Server, caller: &Caller) -> Result<Examined, Gap> {
-        if server.format_newest < FORMAT_OF_DOCTOR {
-            return Err(Gap::OlderRelease);
-        }
         let describe = async {
             let sent_ms = self.local.host.wall.now_ms();
             let sent = Instant::now();

@@ -1,18 +1,12 @@
 //! Sends a secondary's changes of config entries to the primary, and waits until they have come back.
 
-use std::time::Duration;
-
 use quorate_mesh::Entry;
 use quorate_protocol::{Caller, ConfigQuery, ConfigRequest, Consistency, Refusal, Reply, calls};
-use quorate_state::{FORMAT_OF_MESH, Feed, Index, State, Topic};
-use tokio::time::Instant;
+use quorate_state::{Feed, Index, State, Topic};
 
 use super::{Datacenters, REPLICATION_WAIT, not_copied};
+use crate::routing::LeaderWait;
 use crate::routing::link::Link;
-use crate::routing::{LeaderWait, next_try};
-
-/// How long a change waits for the format of config entries. A new cluster activates it right after its first election.
-const FORMAT_WAIT: Duration = Duration::from_secs(2);
 
 /// No entry has this index, so a check-and-set with it fails, after the primary has checked the rest.
 const NO_INDEX: Index = Index::MAX;
@@ -21,10 +15,6 @@ impl Datacenters {
     /// The primary, if a change of config entries has to go there.
     pub(super) async fn primary_of_config(&self, wait: LeaderWait) -> Result<Option<String>, Refusal> {
         self.catch_up(Consistency::Default, wait).await?;
-        let deadline = Instant::now() + FORMAT_WAIT;
-        while self.store.published().format() < FORMAT_OF_MESH && Instant::now() < deadline {
-            next_try(deadline).await;
-        }
         Ok(self.local.remote_primary(&self.store.published()).map(str::to_owned))
     }
 

@@ -46,7 +46,6 @@ impl Datacenters {
     }
 
     async fn adopt(&self, leader: &Leader, federation: Arc<Federation>) {
-        // While some servers are of an older release, this is refused before it reaches the log.
         if leader.propose(&self.adoption(federation)).await != Ok(Response::Flag(true)) {
             sleep(RETRY).await;
         }
@@ -151,7 +150,6 @@ impl Datacenters {
             let note = heard.map(|has_config| (self.local.connect && !has_config).then(|| primary.clone()));
             if let Some(note) = note.filter(|note| note.as_deref() != self.store.published().empty_primary()) {
                 let operation = Operation::Federation(FederationOperation::NoteEmptyPrimary(note).into());
-                // While some servers are of an older release, this is refused before it reaches the log.
                 if leader.propose(&operation).await != Ok(Response::Flag(true)) {
                     sleep(RETRY).await;
                 }
@@ -210,8 +208,8 @@ impl Datacenters {
         futures_util::future::join(copy(Feed::Acls), copy(Feed::Config)).await;
     }
 
-    /// Waits until either side has config entries. A federation without any needs no permission for them, and its
-    /// primary may be of an older release. Returns false if the primary hands over without having any.
+    /// Waits until either side has config entries. A federation without any needs no permission for them.
+    /// Returns false if the primary hands over without having any.
     async fn until_config_exists(&self, primary: &str, handover: Option<&Arc<Federation>>) -> bool {
         let Ok(wan) = self.wan() else { return false };
         let mut news = wan.news();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_mesh::Kind;
 use quorate_protocol::{ACLS_TAG, Amendment, Caller, LinkState, Refusal, calls, unexpected};
-use quorate_state::{FORMAT_OF_MESH, Federation, Feed, OwnedPrefix, Response, Topic};
+use quorate_state::{Federation, Feed, OwnedPrefix, Response, Topic};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -42,7 +42,7 @@ impl Datacenters {
         let own = self.store.published().federation().filter(|it| !it.has_removed(&self.local.datacenter)).cloned();
         own.ok_or_else(|| {
             Refusal::Other(
-                "this datacenter is not in a federation: it has not joined one, was removed, has older servers, or a \
+                "this datacenter is not in a federation: it has not joined one, was removed, or a \
                  server's retry_join_wan has not answered yet"
                     .to_owned(),
             )
@@ -132,7 +132,6 @@ impl Datacenters {
                         old.primary
                     ));
                 }
-                self.check_knows_mesh(name)?;
                 new.successor = Some(name.clone()).filter(|name| *name != old.primary);
             }
             Amendment::Remove(name) if old.has_removed(name) => {}
@@ -164,16 +163,6 @@ impl Datacenters {
                 _ => continue,
             };
             return Err(format!("{:?} runs Consul, {consequence}", link.datacenter));
-        }
-        Ok(())
-    }
-
-    /// A successor of an older release would take over without the intentions and the CA.
-    fn check_knows_mesh(&self, successor: &str) -> Result<(), String> {
-        let state = self.store.published();
-        let is_older = self.wan().and_then(|wan| wan.link(successor)).is_ok_and(|link| !link.knows(FORMAT_OF_MESH));
-        if is_older && (state.config_bytes() > 0 || state.service_ca().is_some()) {
-            return Err(format!("{successor:?} can't take over service identities; upgrade its servers first"));
         }
         Ok(())
     }

@@ -209,12 +209,6 @@ impl Replicator<'_> {
         if state.last_change(&Topic::Federation) != self.federation_changed {
             return Err(Refusal::NotPrimary);
         }
-        // A token's name must not stop replication while this datacenter has older servers.
-        for change in &mut delta.changes {
-            if let Change::Acl(entry) = change {
-                entry.fit_into(state.format());
-            }
-        }
         let is_continued = match &self.extension {
             Some(extension) => extension.continues_copy(link, &feed, &delta, &state).await?,
             None => false,

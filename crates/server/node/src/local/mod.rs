@@ -26,8 +26,6 @@ pub(crate) struct Local {
     pub(crate) configured_primary: Option<String>,
     /// The newest format that this node claims to read.
     pub(crate) format_newest: Format,
-    /// See [`Config::format_automatic_max`](crate::Config::format_automatic_max).
-    pub(crate) format_automatic_max: Format,
     /// See [`Config::format_of_new_cluster`](crate::Config::format_of_new_cluster).
     pub(crate) format_of_new_cluster: Format,
     /// See [`Config::domain`](crate::Config::domain).

@@ -67,7 +67,6 @@ impl Bootstrap {
         let is_free = self.cluster.get().is_none_or(|cluster| {
             initial.first().is_some_and(|first| has_bootstrapped(*first, cluster)) && node.has_no_log()
         });
-        // Servers of older releases ask read replicas, too.
         is_free && !self.is_read_replica && agreement.agree(initial, Instant::now())
     }
 

@@ -12,7 +12,7 @@ use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcReply, Transport, Tra
 use quorate_peer::Refusal::Unanswered;
 use quorate_peer::{Call, CallError, Endpoint, Outcome, Target};
 use quorate_protocol::{Refusal, Reply};
-use quorate_state::{FORMAT_FIRST, FORMAT_NEWEST, Format};
+use quorate_state::{FORMAT_BASELINE, Format};
 use tokio::time::Instant;
 
 use super::addresses::Addresses;
@@ -200,17 +200,9 @@ impl Peers for Connections {
     }
 
     fn format(&self) -> Format {
-        if self.upstream_in_use().is_some() {
-            // Nothing is encoded for them.
-            return FORMAT_NEWEST;
-        }
         let servers = self.servers.borrow();
         let present = distinct(&servers).filter(|server| server.presence != Presence::Left);
-        present.map(|server| server.format_newest).min().unwrap_or(FORMAT_FIRST)
-    }
-
-    fn is_known(&self, id: NodeId) -> bool {
-        distinct(&self.servers.borrow()).any(|server| server.id == id && server.presence != Presence::Left)
+        present.map(|server| server.format_newest).min().unwrap_or(FORMAT_BASELINE)
     }
 
     fn format_finalized(&self) -> Option<Format> {

@@ -2,7 +2,7 @@
 
 use quorate_gossip::Gossip;
 use quorate_protocol::{Server, Upgrade};
-use quorate_state::FORMAT_FIRST;
+use quorate_state::FORMAT_BASELINE;
 
 use crate::local::Local;
 use crate::role::Role;
@@ -24,11 +24,10 @@ pub(crate) fn upgrade_of(
         true => Some(local.format_newest),
         false => known(member).map(|server| server.format_newest),
     };
-    let automatic = members.iter().filter_map(newest_of).min().unwrap_or(FORMAT_FIRST).min(local.format_automatic_max);
     let active = match role.server() {
         Some(_) => store.published().format(),
-        None => members.iter().filter_map(|member| known(member)?.format_finalized).max().unwrap_or(automatic),
+        None => members.iter().filter_map(|member| known(member)?.format_finalized).max().unwrap_or(FORMAT_BASELINE),
     };
     let servers = members.iter().map(|member| (member.name.clone(), newest_of(member))).collect();
-    Upgrade { active, automatic_max: local.format_automatic_max, servers }
+    Upgrade { active, servers }
 }

@@ -8,7 +8,6 @@ use quorate_base::Account;
 use quorate_base::metrics::Registry;
 use quorate_consensus::NodeId;
 use quorate_gossip::Gossip;
-use quorate_protocol::FORMAT_AUTOMATIC_MAX;
 use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration, ServiceCaConfig};
 
 use crate::acl::{AclConfig, AgentTokens, TokenAuthority};
@@ -57,8 +56,6 @@ pub struct Config {
     /// The newest format that the node claims to read: [`FORMAT_NEWEST`], or an older one
     /// to try out an upgrade.
     pub format_newest: Format,
-    /// The last format that becomes active by itself: [`FORMAT_AUTOMATIC_MAX`], or an older one to try out finalizing.
-    pub format_automatic_max: Format,
     /// The format that a new cluster starts with: [`FORMAT_NEWEST`], or an older one to try out finalizing.
     pub format_of_new_cluster: Format,
     /// How long a deleted key is remembered for clients that watch its prefix, in milliseconds; 15 min in Consul. If it
@@ -141,7 +138,6 @@ impl Config {
             registration: Registration { node, ..Registration::default() },
             autopilot: Autopilot::default(),
             format_newest: FORMAT_NEWEST,
-            format_automatic_max: FORMAT_AUTOMATIC_MAX,
             format_of_new_cluster: FORMAT_NEWEST,
             tombstone_ttl_ms: 900_000,
             watches_max: 1_024,

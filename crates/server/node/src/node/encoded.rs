@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_base::panics::contain;
 use quorate_protocol::{Body, CaRequest, Caller, FederationReply, FederationRequest, Refusal, Reply, Request, message};
-use quorate_state::{FORMAT_OF_MESH, Feed, Format};
+use quorate_state::{FORMAT_BASELINE, Format};
 
 use super::Node;
 use crate::routing::calls::{ARCHIVE, PAGES, stream_kind};
@@ -44,36 +44,29 @@ pub(crate) async fn serve_pull(node: &Arc<Node>, request: &[u8], from: Asker) ->
             (serve_from(node, request, from).await, format)
         }
         Ok((_, format)) => (Err(Refusal::Other("only a pull is answered in pages".to_owned())), format),
-        Err(refusal) => (Err(refusal), quorate_state::FORMAT_FIRST),
+        Err(refusal) => (Err(refusal), FORMAT_BASELINE),
     }
 }
 
 /// Handles an encoded request from another node, which is in this `datacenter`.
 pub(crate) async fn serve_bytes(node: &Arc<Node>, request: &[u8], from: Asker, datacenter: &str) -> Bytes {
     // With a refusal for an answer, the sender doesn't try the other servers.
-    contain(pin!(answer_bytes(node, request, from, datacenter))).await.unwrap_or_else(|panicked| {
-        message::encode_reply(&Err(Refusal::Other(panicked.to_string())), quorate_state::FORMAT_FIRST)
-    })
+    contain(pin!(answer_bytes(node, request, from, datacenter)))
+        .await
+        .unwrap_or_else(|panicked| message::encode_reply(&Err(Refusal::Other(panicked.to_string())), FORMAT_BASELINE))
 }
 
 async fn answer_bytes(node: &Arc<Node>, request: &[u8], from: Asker, datacenter: &str) -> Bytes {
     let (request, format) = match read_request(request, from) {
         Ok(read) => read,
-        Err(refusal) => return message::encode_reply(&Err(refusal), quorate_state::FORMAT_FIRST),
+        Err(refusal) => return message::encode_reply(&Err(refusal), FORMAT_BASELINE),
     };
     if let Body::Ca(CaRequest::ReportDatacenter(report)) = &request.body
         && !(from == Asker::Server || matches!(from, Asker::Remote(_)) && report.name == datacenter)
     {
         return message::encode_reply(&Err(Refusal::denied("only a datacenter's servers may report for it")), format);
     }
-    let mut reply = serve_from(node, request, from).await;
-    // An older client agent still learns about the other copies.
-    if format < FORMAT_OF_MESH
-        && let Ok(Reply::Federation(reply)) = &mut reply
-        && let FederationReply::Replication(copies) = &mut **reply
-    {
-        copies.retain(|copy| copy.feed != Feed::Config);
-    }
+    let reply = serve_from(node, request, from).await;
     let is_long = match &reply {
         Ok(Reply::Answered(answered)) => answered.answer.answer.is_long(),
         Ok(Reply::Txn(answer)) => answer.is_long(),
@@ -98,7 +91,7 @@ pub(crate) async fn serve_archive(
             let refusal = Refusal::Other("only a snapshot is answered with an archive".to_owned());
             return (message::encode_reply(&Err(refusal), format), None);
         }
-        Err(refusal) => return (message::encode_reply(&Err(refusal), quorate_state::FORMAT_FIRST), None),
+        Err(refusal) => return (message::encode_reply(&Err(refusal), FORMAT_BASELINE), None),
     };
     let wait = node.leader_wait().for_others();
     let served = match from {

@@ -247,12 +247,7 @@ impl Reads {
                         Some(client) => client.learn(&view_key, consistency).await,
                         None => self.ask_leader_about(&view_key).await,
                     };
-                    let part = match part {
-                        // Servers that don't know of a mesh have nothing in it.
-                        Err(Refusal::NeedsNewerFormat(_)) => Arc::new(Part::new(&view_key.subject, &[])),
-                        part => part?,
-                    };
-                    Ok::<_, Refusal>((view_key.subject, part))
+                    part.map(|part| (view_key.subject, part))
                 });
                 let learnt = futures_util::future::try_join_all(learnt).await?;
                 parts.added.extend(learnt);

@@ -1,7 +1,7 @@
 //! Carries queries for long lists over the change feed, so that a changed row travels instead of the list.
 //!
 //! The caller can't tell: it sends a query and gets a whole answer. A list is fetched whole until it turns out to be
-//! long, and whenever the servers have no feed.
+//! long, and whenever the servers are Consul's.
 
 use std::sync::{Arc, Mutex};
 
@@ -72,7 +72,7 @@ impl Deltas {
     pub(super) async fn ask(&self, datacenter: Box<str>, caller: Caller, ask: Ask) -> Result<Answered, Refusal> {
         // Only client agents have marks. They leave other datacenters to their server, which waits once for all of them.
         let is_relayed = !datacenter.is_empty() && self.router.route().marks().is_some();
-        if !ask.query.is_list() || ask.near.is_some() || is_relayed || !self.router.has_feed() {
+        if !ask.query.is_list() || ask.near.is_some() || is_relayed || self.router.uses_upstream() {
             return self.send(datacenter, caller, ask).await?.into_answered();
         }
         // Boxed, so that other waits don't pay for the size of this future.
@@ -86,8 +86,8 @@ impl Deltas {
                 Ok(Some(answered)) => return Ok(answered),
                 // A server evaluates a whole list once for all who wait for it.
                 Err(Refusal::Busy(_)) if ask.wait.is_some() => {}
-                Err(refusal) if !lacks_feed(&refusal) => return Err(refusal),
-                Ok(None) | Err(_) => {}
+                Ok(None) | Err(Refusal::NeedsOwnServers(_)) => {}
+                Err(refusal) => return Err(refusal),
             }
         }
         let answered = self.send(key.0.clone(), key.1.clone(), ask).await?.into_answered()?;
@@ -161,12 +161,6 @@ impl Deltas {
     fn send(&self, datacenter: Box<str>, caller: Caller, ask: Ask) -> Waiting {
         (self.send)(Request { datacenter, ..Request::by(caller, Body::Ask(ask)) })
     }
-}
-
-/// Whether a subscription may have failed only because a server has no feed. One that was just taken back to an earlier
-/// release has no better way to say so than a text.
-pub(crate) fn lacks_feed(refusal: &Refusal) -> bool {
-    matches!(refusal, Refusal::NeedsNewerFormat(_) | Refusal::Other(_))
 }
 
 fn weight_bytes(answer: &Indexed) -> usize {

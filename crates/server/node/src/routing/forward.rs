@@ -366,7 +366,7 @@ impl Router {
         at_most: Duration,
     ) -> BoxFuture<'static, Result<Reply, Failure>> {
         let is_write = request.body.is_write();
-        let sent = self.encode(to, request).map(|(peers, bytes)| peers.ask(to.0, &to.1, bytes, at_most));
+        let sent = self.encode(request).map(|(peers, bytes)| peers.ask(to.0, &to.1, bytes, at_most));
         let host = self.local.host.clone();
         Box::pin(async move {
             let started = Instant::now();
@@ -378,15 +378,15 @@ impl Router {
     /// Sends a request whose answer is a stream of this kind.
     async fn fetch(&self, from: &Target, kind: u8, request: &Request) -> Result<Reply, Failure> {
         let started = Instant::now();
-        let (peers, bytes) = self.encode(from, request)?;
+        let (peers, bytes) = self.encode(request)?;
         let fetched = peers.fetch(from.0, &from.1, kind, bytes, self.timeouts.request).await;
         fetched.map_err(|error| Failure::of(&error, false, started))?.map_err(Failure::answered)
     }
 
     /// The encoded request, and the transport to send it over.
-    fn encode(&self, to: &Target, request: &Request) -> Result<(&Arc<dyn Peers>, Bytes), Failure> {
+    fn encode(&self, request: &Request) -> Result<(&Arc<dyn Peers>, Bytes), Failure> {
         let Some(peers) = self.peers() else { return Err(unreachable(false)) };
-        let bytes = match message::encode_request(request, self.format_for(to.0)) {
+        let bytes = match message::encode_request(request, self.format()) {
             Err(message::Unsendable::NeedsNewerFormat(lack)) if lack.needed <= self.format_on_demand() => {
                 message::encode_request(request, lack.needed)
             }

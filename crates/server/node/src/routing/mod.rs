@@ -25,11 +25,9 @@ use std::time::Duration;
 
 use quorate_consensus::{BoxFuture, Member, NodeId};
 use quorate_protocol::{Body, Call, Freshness, ReadError, Refusal, Reply, Request, Retry, Waiting};
-use quorate_state::Format;
 use tokio::time::Instant;
 
 pub(crate) use self::backoff::backoff;
-pub(crate) use self::deltas::lacks_feed;
 pub(crate) use self::forward::decode;
 pub(crate) use self::marks::Marks;
 pub use self::peers::{Fault, Peers};
@@ -68,9 +66,6 @@ pub(crate) trait Route: Send + Sync + 'static {
 
     /// Resolves once a target works. `None` if this route doesn't probe for one.
     fn regained(&self) -> Option<BoxFuture<'_, ()>>;
-
-    /// A format that every target can read.
-    fn format(&self) -> Format;
 
     /// Prepares a request before it is first sent, or refuses to send it.
     fn prepare(&self, request: &mut Request) -> Result<(), Refusal>;

@@ -75,12 +75,7 @@ pub trait Peers: Send + Sync + 'static {
     /// The newest format that all known servers can read.
     fn format(&self) -> Format;
 
-    /// Whether gossip has reported this server. A follower may hear from its leader earlier.
-    fn is_known(&self, _server: NodeId) -> bool {
-        false
-    }
-
-    /// The active format, if a server says that it is one that had to be finalized.
+    /// The active format, if a server has announced it.
     fn format_finalized(&self) -> Option<Format> {
         None
     }

@@ -4,8 +4,7 @@ use quorate_consensus::{Command as Proposal, Role};
 use quorate_protocol::codec::NeedsNewerFormat;
 use quorate_protocol::{ProposeError, ReadError, Refusal, codec};
 use quorate_state::{
-    Author, Command, FORMAT_FIRST, FORMAT_OF_HISTORY, FORMAT_OF_PREMISES, Operation, Premise, Record,
-    Refusal as StateRefusal, Response, RestoreStep,
+    Author, Command, FORMAT_BASELINE, FORMAT_OF_PREMISES, Operation, Premise, Refusal as StateRefusal, Response,
 };
 use tokio::time::Instant;
 
@@ -58,12 +57,6 @@ impl Leading<'_> {
     }
 }
 
-/// These come with every backup, so they must not finalize an upgrade.
-fn has_history_settings(operation: &Operation) -> bool {
-    let Operation::Restore(RestoreStep::Add { records, .. }) = operation else { return false };
-    records.iter().any(|record| matches!(record, Record::History(_)))
-}
-
 impl Server {
     /// Makes sure that this server leads and has everything that was committed before the call.
     pub(crate) async fn lead(&self, wait: LeaderWait) -> Result<Leading<'_>, ReadError> {
@@ -81,7 +74,7 @@ impl Server {
     }
 
     /// Commits and applies an operation, and returns the state's response. If there is no leader, waits a little for
-    /// one. An operation that needs a format that is not automatic finalizes the upgrade, unless it is a leader's duty,
+    /// one. An operation that needs a newer format finalizes the upgrade, unless it is a leader's duty,
     /// which names a `term`.
     pub(crate) async fn commit_by(
         &self,
@@ -90,36 +83,18 @@ impl Server {
         term: Option<u64>,
         wait: LeaderWait,
     ) -> Result<Committed, ProposeError> {
-        let automatic_max = self.local.format_automatic_max;
         // Boxed, so that the usual write doesn't pay for the size of these.
-        if let Operation::ActivateFormat(format) = *operation
-            && format > automatic_max
-        {
+        if let Operation::ActivateFormat(format) = *operation {
             return match Box::pin(self.finalize(format, "an operator asked for it", wait)).await {
                 Ok(()) => Ok(Ok(Response::Done)),
                 Err(NotActivated::NotCommitted(error)) => Err(error),
                 Err(error) => Ok(Ok(refused(error))),
             };
         }
-        let fitted = self.without_unusable_settings(operation);
-        let operation = fitted.as_deref().unwrap_or(operation);
         match self.commit_in_active_format(by, operation, term, wait).await? {
-            Err(lack) if lack.needed > automatic_max && term.is_none() && !has_history_settings(operation) => {
-                Box::pin(self.finalize_and_commit(by, operation, lack, wait)).await
-            }
+            Err(lack) if term.is_none() => Box::pin(self.finalize_and_commit(by, operation, lack, wait)).await,
             committed => Ok(committed.map_err(Refusal::from)),
         }
-    }
-
-    /// A step of a restore without the history's settings, in an upgraded cluster that has no history. A new cluster is
-    /// about to have one, so there the step is refused until then.
-    fn without_unusable_settings(&self, operation: &Operation) -> Option<Box<Operation>> {
-        let Operation::Restore(RestoreStep::Add { id, number, records }) = operation else { return None };
-        let is_upgraded = (FORMAT_FIRST + 1..FORMAT_OF_HISTORY).contains(&self.store.published().format());
-        (is_upgraded && has_history_settings(operation)).then(|| {
-            let records = records.iter().filter(|record| !matches!(record, Record::History(_))).cloned().collect();
-            Operation::Restore(RestoreStep::Add { id: *id, number: *number, records }).into()
-        })
     }
 
     async fn finalize_and_commit(
@@ -173,12 +148,13 @@ impl Server {
             return Err(ProposeError::NotLeader { leader: None });
         }
         let format = self.store.published().format();
-        let mut command = Command::new(now_ms, operation.clone());
-        // An older format has no place for these, and all servers must apply the same command.
-        if codec::format_of(operation, format) >= FORMAT_OF_HISTORY {
-            command.author = by.author;
-            command.wall_offset_ms = self.local.host.wall.now_ms().wrapping_sub(now_ms).cast_signed();
+        if format < FORMAT_BASELINE && !matches!(operation, Operation::ActivateFormat(_)) {
+            return Err(ProposeError::NotLeader { leader: None });
         }
+        let mut command = Command::new(now_ms, operation.clone());
+        command.author = by.author;
+        command.wall_offset_ms = self.local.host.wall.now_ms().wrapping_sub(now_ms).cast_signed();
+        // An older format has no place for these, and all servers must apply the same command.
         if format >= FORMAT_OF_PREMISES {
             command.premises.clone_from(&by.premises);
         }

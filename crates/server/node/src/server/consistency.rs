@@ -36,7 +36,7 @@ impl Server {
             Consistency::Default if crate::sabotage::Sabotage::current().trusts_leaders => {
                 (consensus.status().borrow().role == Role::Leader).then_some(Freshness::LEADER)
             }
-            Consistency::Default => consensus.check_lease().ok().map(|()| Freshness::LEADER),
+            Consistency::Default => self.may_serve().then_some(Freshness::LEADER),
             Consistency::Consistent => None,
         }
     }
@@ -75,6 +75,10 @@ impl Server {
         while self.consensus.status().borrow().role == Role::Leader || self.is_in_touch() || self.can_lead_alone() {
             tokio::time::sleep(LOOK).await;
         }
+    }
+
+    fn may_serve(&self) -> bool {
+        self.leads() && self.has_baseline()
     }
 
     /// Whether this server needs no other to become the leader.
@@ -172,16 +176,16 @@ impl Server {
         let consensus = &self.consensus;
         let deadline = self.router.deadline(Instant::now(), wait);
         loop {
-            if consensus.check_lease().is_ok() {
+            if self.may_serve() {
                 return Ok(());
             }
             let error = match timeout_at(deadline, consensus.read_index()).await {
-                Ok(Ok(())) => return Ok(()),
+                Ok(Ok(())) if self.has_baseline() => return Ok(()),
                 Ok(Err(quorate_consensus::ReadError::NotLeader { leader: Some(leader) })) => {
                     return Err(ReadError::NotLeader { leader });
                 }
                 Ok(Err(error)) => error.into(),
-                Err(_) => ReadError::NoLeader,
+                Ok(Ok(())) | Err(_) => ReadError::NoLeader,
             };
             if Instant::now() >= deadline || error != ReadError::NoLeader {
                 return Err(error);
@@ -192,6 +196,9 @@ impl Server {
 
     /// The read index for a read of this consistency, if this server is the leader.
     pub(crate) async fn own_read_index(&self, consistency: Consistency) -> Result<u64, ReadError> {
+        if !self.has_baseline() {
+            return Err(ReadError::NoLeader);
+        }
         if consistency != Consistency::Consistent
             && let Ok(read_index) = self.consensus.lease_read_index()
         {

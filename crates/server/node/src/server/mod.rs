@@ -10,7 +10,8 @@
 //! **Invariants**
 //! - The watchdog never waits for openraft or a disk. Whether a server leads is `Server::leads`, not openraft's
 //!   metrics, which stand still while a vote is being synced.
-//! - A format after 12 becomes active only if an operator finalizes the upgrade or a client's write needs it.
+//! - A leader serves nothing before the baseline format is active. Except in a new cluster, a later one becomes active
+//!   only if an operator finalizes the upgrade or a client's write needs it.
 //! - A command's time comes from the leader's clock of its term, never directly from a wall clock. So nothing that
 //!   waits in the state, such as a lock delay, notices when a wall clock is stepped. That clock never goes back, so
 //!   certificates are dated by the wall clock, and so are tokens once it is far ahead.
@@ -43,7 +44,7 @@ use tokio::time::Instant;
 pub(crate) use self::application::Replicated;
 pub(crate) use self::commit::{Authorised, Committed, Leading, accepted, refused};
 pub(crate) use self::consistency::freshness_within;
-pub(crate) use self::formats::NotActivated;
+pub(crate) use self::formats::{NotActivated, Readable};
 use self::gate::Gate;
 pub use self::health::Unready;
 #[cfg(feature = "sabotage")]
@@ -92,12 +93,7 @@ impl Server {
         let application = Replicated::new(local.host.clone(), store.clone());
         let consensus = Consensus::start(settings, local.host.clone(), transport, application).await?;
         let shown = Arc::new(Shown::default());
-        let route = ToLeader {
-            consensus: consensus.clone(),
-            store: store.clone(),
-            shown: shown.clone(),
-            started: Instant::now(),
-        };
+        let route = ToLeader { consensus: consensus.clone(), shown: shown.clone(), started: Instant::now() };
         let router = Arc::new(Router::new(local.clone(), Arc::new(route), links));
         let (read_indices, joining) = Default::default();
         Ok(Arc::new(Self {

@@ -4,18 +4,15 @@ use std::sync::Arc;
 
 use quorate_consensus::{BoxFuture, Consensus, NodeId, Role};
 use quorate_protocol::{Refusal, Reply, Request};
-use quorate_state::Format;
 use tokio::time::Instant;
 
 use super::leadership::leader_of;
 use super::shown::Shown;
 use super::{LeadershipWatch, Replicated};
 use crate::routing::{LOST_AFTER, Marks, Route, Target};
-use crate::store::Store;
 
 pub(super) struct ToLeader {
     pub(super) consensus: Consensus<Replicated>,
-    pub(super) store: Arc<Store>,
     pub(super) shown: Arc<Shown>,
     /// When this server started.
     pub(super) started: Instant,
@@ -54,10 +51,6 @@ impl Route for ToLeader {
 
     fn regained(&self) -> Option<BoxFuture<'_, ()>> {
         None
-    }
-
-    fn format(&self) -> Format {
-        self.store.published().format()
     }
 
     fn prepare(&self, request: &mut Request) -> Result<(), Refusal> {

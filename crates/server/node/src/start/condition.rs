@@ -1,10 +1,10 @@
-//! What a server's tags say about it beyond its settings. A sound server that has finalized nothing has none of these.
+//! What a server's tags say about it beyond its settings.
 
 use std::sync::Weak;
 use std::time::Duration;
 
 use quorate_protocol::tags::{FAILING, FORMAT_FINALIZED, Tags};
-use quorate_state::Format;
+use quorate_state::{FORMAT_BASELINE, Format};
 
 use crate::node::Node;
 
@@ -16,7 +16,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct Condition {
     /// Whether it can't store or apply entries, or has lost a leader that the others have.
     is_failing: bool,
-    /// The active format, if that is one that had to be finalized.
+    /// The active format, once that is the baseline or a later one.
     format_finalized: Option<Format>,
 }
 
@@ -25,7 +25,7 @@ impl Condition {
         let active = node.store.published().format();
         Self {
             is_failing: *node.pool.is_cut_off.borrow() || node.role.server().is_some_and(|it| it.failure().is_some()),
-            format_finalized: (active > node.local.format_automatic_max).then_some(active),
+            format_finalized: (active >= FORMAT_BASELINE).then_some(active),
         }
     }
 

@@ -5,14 +5,11 @@ use std::time::Duration;
 
 use quorate_gossip::Gossip;
 use quorate_protocol::{Caller, calls};
-use quorate_state::{Format, NodeCoordinate};
+use quorate_state::NodeCoordinate;
 use tokio::time::sleep;
 
 use crate::membership::pool::CoordinateConfig;
 use crate::node::Node;
-
-/// The first format that can express coordinates.
-const FORMAT_OF_COORDINATES: Format = 3;
 
 /// Reports this node's coordinate periodically.
 pub(crate) async fn report(there: Weak<Node>, config: CoordinateConfig) {
@@ -36,9 +33,6 @@ pub(crate) async fn write(node: Weak<Node>, config: CoordinateConfig) {
         sleep(config.write_interval).await;
         let Some(node) = node.upgrade() else { return };
         let state = node.store.snapshot();
-        if state.format() < FORMAT_OF_COORDINATES {
-            continue;
-        }
         for operation in node.pool.reports.take(&state, &config) {
             if let Err(error) = node.call(calls::commit(operation).by(Caller::itself())).await {
                 tracing::debug!(%error, "network coordinates could not be written; the nodes will send new ones");

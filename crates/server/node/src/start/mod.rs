@@ -109,7 +109,6 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         joiner: std::sync::OnceLock::new(),
         configured_primary: config.primary_datacenter,
         format_newest,
-        format_automatic_max: config.format_automatic_max,
         format_of_new_cluster: config.format_of_new_cluster,
         domain: config.domain,
         connect: config.connect,

@@ -7,8 +7,8 @@ use quorate_base::memory_network::Weather;
 use quorate_node::*;
 use quorate_protocol::*;
 use quorate_state::{
-    AclEntry, AclId, AclOperation, Check, FORMAT_NEWEST, FORMAT_OF_READ_ONLY_POLICY, Grants, KeyOperation, KeyVerb,
-    Link, Node, Operation, Policy, READ_ONLY_POLICY, Registration, Response, Service, Token, TxnOperation,
+    AclEntry, AclId, AclOperation, Check, FORMAT_NEWEST, Grants, KeyOperation, KeyVerb, Link, Node, Operation, Policy,
+    READ_ONLY_POLICY, Registration, Response, Service, Token, TxnOperation,
 };
 use tokio::time::sleep;
 
@@ -518,7 +518,6 @@ async fn a_client_agent_cannot_propose_internal_commands_while_acls_are_off() {
     let world = World::start().await;
     let leader = world.leader();
     for operation in [
-        Operation::ActivateFormat(FORMAT_AUTOMATIC_MAX),
         Operation::Reap(u64::MAX),
         Operation::AdvanceIndex,
         Operation::Txn(Vec::new()),
@@ -588,24 +587,8 @@ async fn dns_keeps_its_view_when_the_token_expires_during_an_outage() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_read_only_policy_appears_when_the_last_server_is_upgraded() {
-    let mut world = World::start_with(|config, _| {
-        config.acl = settings(DownPolicy::Deny);
-        if config.name == "n3" {
-            config.format_newest = FORMAT_OF_READ_ONLY_POLICY - 1;
-        }
-    })
-    .await;
-    let policies = async |world: &World| {
-        sleep(Duration::from_secs(15)).await;
-        let listed =
-            ask(world, 1, &management(), now(Query::Acl(AclQuery::Policies), Consistency::Default)).await.unwrap();
-        let Answer::Acl(entries) = &listed.answer.answer else { panic!("{listed:?}") };
-        entries.len()
-    };
-    assert_eq!(policies(&world).await, 1);
-    world.restart(3, |config, _| config.acl = settings(DownPolicy::Deny)).await;
-    assert_eq!(policies(&world).await, 2);
+async fn the_read_only_policy_is_built_in() {
+    let world = closed(DownPolicy::Deny).await;
     let delete = Body::Acl(AclRequest::Delete(AclId::Policy(READ_ONLY_POLICY)));
     let refusal = serve(&world, 1, &management(), delete).await.unwrap_err().to_string();
     assert!(refusal.contains("not permitted on the builtin builtin/global-read-only policy"), "{refusal}");

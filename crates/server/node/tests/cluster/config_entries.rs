@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_protocol::{
-    Amendment, Answer, Ask, Caller, ConfigQuery, ConfigRequest, Consistency, FederationReply, FederationRequest,
-    Refusal, Reply,
+    Answer, Ask, Caller, ConfigQuery, ConfigRequest, Consistency, FederationReply, FederationRequest, Refusal, Reply,
 };
 use serde_json::{Value, json};
 
@@ -102,42 +101,6 @@ async fn entries_move_with_the_primary() {
         assert_eq!(change(&world, old, delete(None)).await, Ok(true));
         assert_eq!([read(&world, old, web()).await, read(&world, new, web()).await], [Value::Null, Value::Null]);
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn writes_say_that_they_need_the_format_until_the_last_server_is_upgraded() {
-    let mut world = World::start_with(|config, _| {
-        config.connect = true;
-        if config.name == "n3" {
-            config.format_newest = 8;
-        }
-    })
-    .await;
-    until("there is a leader", async || world.write(CLIENT, "a", "1").await.is_ok()).await;
-    for node in [1, 2, CLIENT] {
-        let refusal = change(&world, node, put("web", "http", None)).await.unwrap_err();
-        assert!(matches!(refusal, Refusal::NeedsNewerFormat(_)), "{refusal}");
-    }
-    world.restart(3, |config, _| config.connect = true).await;
-    until("it is written", async || change(&world, CLIENT, put("web", "http", None)).await == Ok(true)).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_secondary_that_cannot_store_entries_neither_authorizes_nor_takes_over() {
-    let world = federation_with(|config| {
-        (config.connect, config.primary_datacenter) = (true, Some("far".into()));
-        if config.name == "n3" {
-            config.format_newest = 8;
-        }
-    })
-    .await;
-    let rules = async || world.ask(1, now(ConfigQuery::Rules("db".into()).into(), Consistency::Default)).await;
-    assert!(rules().await.is_ok());
-    assert_eq!(change(&world, FAR, put("web", "http", None)).await, Ok(true));
-    until("it refuses", async || rules().await.is_err_and(|it| it.to_string().contains("have not arrived"))).await;
-    let refusal =
-        world.serve(FAR, FederationRequest::Amend(Amendment::HandOver("dc1".into())).into()).await.unwrap_err();
-    assert!(refusal.to_string().ends_with("upgrade its servers first"), "{refusal}");
 }
 
 async fn intentions(world: &World) -> Result<(), Refusal> {

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use quorate_doctor::{Code, Diagnosis, Exposure};
 use quorate_node::AgentSetup;
 use quorate_protocol::calls;
-use quorate_state::{FORMAT_NEWEST, FORMAT_OF_DOCTOR, FORMAT_OF_MESH, Operation};
+use quorate_state::{FORMAT_BASELINE, FORMAT_NEWEST, Operation};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -53,14 +53,14 @@ async fn until_found(world: &World, node: u8, codes: &[Code]) {
 async fn a_server_of_an_older_release_is_reported_until_it_is_upgraded() {
     let mut world = World::start_with(|config, cluster| {
         if config.name == "n2" {
-            config.format_newest = FORMAT_OF_DOCTOR - 2;
+            config.format_newest = FORMAT_BASELINE;
             cluster.version = "0.1.0".into();
         }
     })
     .await;
     prepare(&world).await;
     for node in [1, CLIENT] {
-        until_found(&world, node, &[Code::NotExamined, Code::MixedReleases]).await;
+        until_found(&world, node, &[Code::MixedReleases]).await;
     }
     world.restart(2, |_, _| {}).await;
     prepare(&world).await;
@@ -69,11 +69,7 @@ async fn a_server_of_an_older_release_is_reported_until_it_is_upgraded() {
 
 #[tokio::test(start_paused = true)]
 async fn an_upgrade_is_reported_until_it_is_finalized() {
-    let world = World::start_with(|config, _| {
-        config.format_of_new_cluster = FORMAT_OF_MESH - 1;
-        config.format_automatic_max = FORMAT_OF_MESH - 1;
-    })
-    .await;
+    let world = World::start_with(|config, _| config.format_of_new_cluster = FORMAT_BASELINE).await;
     prepare(&world).await;
     for node in [1, CLIENT] {
         until_found(&world, node, &[Code::UpgradeNotFinalized]).await;

@@ -1,14 +1,14 @@
-//! The history in a cluster: through elections, restarts and an upgrade.
+//! The history in a cluster: through elections, restarts and restores.
 
 use std::time::Duration;
 
 use quorate_node::Restore;
 use quorate_protocol::history::{
-    HistoryError, HistoryOutcome, HistoryReply, HistoryRequest, Kind, TimelineQuery, UndoReport, UndoRequest,
+    HistoryOutcome, HistoryReply, HistoryRequest, Kind, TimelineQuery, UndoReport, UndoRequest,
 };
-use quorate_protocol::{Body, Caller, Consistency, FORMAT_AUTOMATIC_MAX, Govern, Proposal, Reply};
+use quorate_protocol::{Body, Caller, Consistency, Reply};
 use quorate_state::history::{Conflict, SettingsChange, Undo};
-use quorate_state::{FORMAT_FIRST, FORMAT_OF_HISTORY, Key, KeyOperation, KeyVerb, Operation};
+use quorate_state::{Key, KeyOperation, KeyVerb, Operation};
 use tokio::time::sleep;
 
 use crate::cluster::world::*;
@@ -70,24 +70,20 @@ async fn a_deletion_is_undone_after_every_server_has_crashed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upgraded_cluster_keeps_old_values_only_when_asked() {
-    let world = World::start_with(|config, _| config.format_of_new_cluster = FORMAT_AUTOMATIC_MAX).await;
-    sleep(Duration::from_secs(60)).await;
-    let turn_on =
-        || HistoryRequest::Configure(SettingsChange { keeps_values: Some(true), ..SettingsChange::default() });
-    assert_eq!(ask(&world, turn_on()).await, Err(HistoryError::NotActive), "it must not finalize the upgrade");
-    let finalize = Proposal { operation: Operation::ActivateFormat(FORMAT_OF_HISTORY), term: None };
-    world.serve(CLIENT, Body::Propose(finalize)).await.unwrap();
-    sleep(Duration::from_secs(60)).await;
-
+async fn a_change_is_undone_only_while_old_values_are_kept() {
+    let world = World::start().await;
+    sleep(Duration::from_secs(5)).await;
+    let keep_values =
+        |keeps| HistoryRequest::Configure(SettingsChange { keeps_values: Some(keeps), ..Default::default() });
+    ask(&world, keep_values(false)).await.unwrap();
     let report = undo(&world, mishap(&world).await).await;
     assert_eq!((report.is_done, report.steps[0].conflict), (false, Some(Conflict::NoOldValue)));
-    ask(&world, turn_on()).await.unwrap();
+    ask(&world, keep_values(true)).await.unwrap();
     assert!(undo(&world, mishap(&world).await).await.is_done);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_backup_brings_its_settings_and_finalizes_no_upgrade() {
+async fn a_backup_brings_its_settings() {
     let source = World::start().await;
     sleep(Duration::from_secs(5)).await;
     let change = SettingsChange { bytes_max: Some(2 << 20), exclude: vec!["vault/".into()], ..Default::default() };
@@ -110,25 +106,6 @@ async fn a_backup_brings_its_settings_and_finalizes_no_upgrade() {
     };
     assert!(saved.settings.keeps_values);
     assert_eq!(settings_after_restore(World::start().await).await, Ok(saved.settings));
-    let upgraded = World::start_with(|config, _| config.format_of_new_cluster = FORMAT_AUTOMATIC_MAX).await;
-    sleep(Duration::from_secs(60)).await;
-    assert_eq!(settings_after_restore(upgraded).await, Err(HistoryError::NotActive));
-
-    // The last old server is removed, but gossip still lists it.
-    let replaced = World::start_with(|config, _| {
-        if config.name == "n3" {
-            config.format_newest = FORMAT_AUTOMATIC_MAX;
-        }
-    })
-    .await;
-    sleep(Duration::from_secs(60)).await;
-    replaced.kill(3);
-    sleep(Duration::from_secs(5)).await;
-    replaced.serve(CLIENT, Body::Govern(Govern::Remove(replaced.node(3).id()))).await.unwrap();
-    let finalize = Proposal { operation: Operation::ActivateFormat(FORMAT_OF_HISTORY), term: None };
-    replaced.serve(1, Body::Propose(finalize)).await.unwrap();
-    sleep(Duration::from_secs(2)).await;
-    assert_eq!(settings_after_restore(replaced).await.unwrap().excluded, ["vault/".into()].into());
 }
 
 #[tokio::test(start_paused = true)]
@@ -150,56 +127,4 @@ async fn times_go_by_the_wall_clock_after_a_fast_one_was_corrected() {
     world.set_wall_back(Duration::from_hours(1));
     let report = undo(&world, mishap(&world).await).await;
     assert!(report.time_ms.abs_diff(world.node(1).host().wall.now_ms()) < 5_000);
-}
-
-async fn keeps_values(world: &World) -> bool {
-    match ask(world, HistoryRequest::Status).await {
-        Ok(HistoryReply::Status(status)) => status.settings.keeps_values,
-        other => panic!("{other:?}"),
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_new_cluster_keeps_old_values_even_if_its_first_leader_activates_no_format() {
-    let mut world = World::start_with(|config, _| config.format_of_new_cluster = FORMAT_FIRST).await;
-    until("it can write", async || world.write(CLIENT, "early", "").await.is_ok()).await;
-    for server in SERVERS {
-        world.restart(server, |_, _| {}).await;
-    }
-    sleep(Duration::from_secs(60)).await;
-    assert!(keeps_values(&world).await);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_new_cluster_begins_its_history_when_its_last_server_has_answered() {
-    let mut world = World::start_with(|config, _| config.format_of_new_cluster = FORMAT_FIRST).await;
-    sleep(Duration::from_secs(60)).await;
-    let [silent, others @ ..] = SERVERS;
-    world.kill(silent);
-    for server in others {
-        world.restart(server, |_, _| {}).await;
-    }
-    sleep(Duration::from_secs(60)).await;
-    assert_eq!(ask(&world, HistoryRequest::Status).await, Err(HistoryError::NotActive));
-
-    world.restart(silent, |_, _| {}).await;
-    sleep(Duration::from_secs(60)).await;
-    assert!(keeps_values(&world).await);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_server_of_the_first_release_does_not_look_new_because_others_want_to_join() {
-    let mut world = World::start_with(|config, others| {
-        config.format_of_new_cluster = FORMAT_FIRST;
-        others.expected = usize::from(config.name == "n1");
-    })
-    .await;
-    until("it can write", async || world.write(1, "secret", "").await.is_ok()).await;
-    sleep(Duration::from_secs(60)).await;
-    for server in SERVERS {
-        world.restart(server, |_, others| others.expected = usize::from(server == 1)).await;
-    }
-    sleep(Duration::from_secs(60)).await;
-    assert_eq!(world.node(1).status().servers.len(), SERVERS.len());
-    assert!(!keeps_values(&world).await);
 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_node::{Handle, IdentityRequest, Leaf};
 use quorate_protocol::{Caller, Refusal, Wait};
-use quorate_state::FORMAT_OF_MESH;
 use tokio::time::sleep;
 
 use super::certificates::Closed;
@@ -80,18 +79,4 @@ async fn the_leader_keeps_to_its_rate_and_equal_requests_share_a_leaf() {
     let refused: Vec<_> = all.into_iter().filter_map(Result::err).collect();
     assert!((2..=took.as_secs() + 1).contains(&(20 - refused.len() as u64)), "{} in {took:?}", refused.len());
     assert!(refused.iter().all(|refusal| refusal.to_string().starts_with("Rate limit reached")));
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_ca_waits_until_all_servers_are_upgraded() {
-    let closed = Closed::start(|config| match &*config.name {
-        "n3" => (config.connect, config.format_newest) = (true, FORMAT_OF_MESH - 1),
-        _ => config.connect = true,
-    })
-    .await;
-    until("one leads", async || closed.servers.iter().any(|(node, _)| node.leads())).await;
-    for (node, _) in &closed.servers {
-        let refusal = leaf(node, "web", None).await.unwrap_err().to_string();
-        assert!(refusal.contains("format"), "{refusal}");
-    }
 }

@@ -1,23 +1,21 @@
-//! Formats that wait until an upgrade is finalized. Here those after 8 do, so config entries stand for a new feature.
+//! Formats that wait until an upgrade is finalized. And nodes that are too old to take part.
 
 use std::time::Duration;
 
 use quorate_node::Config;
 use quorate_protocol::{
-    Body, ConfigRequest, Consistency, Proposal, Refusal, Reply, StatusFreshness, Upgrade, UpgradeStage,
+    Body, Caller, Consistency, PoolRequest, Proposal, Refusal, Reply, Request, StatusFreshness, Upgrade, UpgradeStage,
 };
-use quorate_state::{FORMAT_NEWEST, FORMAT_OF_MESH, Format, Operation, Response};
+use quorate_state::{FORMAT_BASELINE, FORMAT_NEWEST, FORMAT_OF_JOINING, Format, Operation, Response, RosterOperation};
 use tokio::time::sleep;
+use uuid::Uuid;
 
 use crate::cluster::world::*;
 
-const PREVIOUS: Format = FORMAT_OF_MESH - 1;
 const CLIENT: u8 = 4;
 
 fn release(config: &mut Config, format_newest: Format) {
-    config.connect = true;
-    config.format_of_new_cluster = PREVIOUS;
-    config.format_automatic_max = PREVIOUS;
+    config.format_of_new_cluster = FORMAT_BASELINE;
     config.format_newest = format_newest;
 }
 
@@ -40,7 +38,7 @@ async fn until_all_report(world: &World, active: Format, stage: UpgradeStage) {
 async fn upgraded() -> World {
     let world = World::start_with(|config, _| release(config, FORMAT_NEWEST)).await;
     sleep(Duration::from_secs(60)).await;
-    until_all_report(&world, PREVIOUS, UpgradeStage::Pending).await;
+    until_all_report(&world, FORMAT_BASELINE, UpgradeStage::Pending).await;
     world
 }
 
@@ -52,8 +50,14 @@ async fn finalize(world: &World) -> Response {
     }
 }
 
-fn new_feature() -> Body {
-    ConfigRequest::Put { entry: r#"{"Kind": "service-defaults", "Name": "web"}"#.to_owned(), cas: None }.into()
+/// A write that needs [`FORMAT_OF_JOINING`].
+fn new_feature() -> Request {
+    let operation = Operation::Roster(RosterOperation::RemoveToken(Uuid::nil()).into());
+    Request::by(Caller::itself(), Body::Propose(Proposal { operation, term: None }))
+}
+
+async fn use_new_feature(world: &World, server: u8) -> Result<Reply, Refusal> {
+    world.node(server).serve(new_feature()).await.reply().await
 }
 
 #[tokio::test(start_paused = true)]
@@ -66,14 +70,17 @@ async fn a_server_can_go_back_until_an_operator_finalizes_the_upgrade() {
     let mut world = upgraded().await;
     let [_, follower, _] = world.roles();
     world.write(CLIENT, "a", "1").await.unwrap();
-    world.restart(follower, |config, _| release(config, PREVIOUS)).await;
-    until_all_report(&world, PREVIOUS, UpgradeStage::Mixed).await;
+    world.restart(follower, |config, _| release(config, FORMAT_BASELINE)).await;
+    until_all_report(&world, FORMAT_BASELINE, UpgradeStage::Mixed).await;
     let Response::Refused(refusal) = finalize(&world).await else { panic!("it was finalized") };
-    assert!(refusal.to_string().contains(&format!("\"n{follower}\" reads only formats up to 8")), "{refusal}");
-    assert!(matches!(world.serve(world.leader(), new_feature()).await, Err(Refusal::NeedsNewerFormat(_))));
+    assert!(
+        refusal.to_string().contains(&format!("\"n{follower}\" reads only formats up to {FORMAT_BASELINE}")),
+        "{refusal}"
+    );
+    assert!(matches!(use_new_feature(&world, world.leader()).await, Err(Refusal::NeedsNewerFormat(_))));
 
     world.restart(follower, |config, _| release(config, FORMAT_NEWEST)).await;
-    until_all_report(&world, PREVIOUS, UpgradeStage::Pending).await;
+    until_all_report(&world, FORMAT_BASELINE, UpgradeStage::Pending).await;
     until("it is finalized", async || matches!(finalize(&world).await, Response::Done)).await;
     until_all_report(&world, FORMAT_NEWEST, UpgradeStage::Complete).await;
 }
@@ -86,15 +93,37 @@ async fn nothing_is_finalized_while_a_server_is_down() {
     until("it writes", async || world.write(CLIENT, "a", "1").await.is_ok()).await;
     let Response::Refused(refusal) = finalize(&world).await else { panic!("it was finalized") };
     assert!(refusal.to_string().contains("does not answer"), "{refusal}");
-    assert_eq!(upgrade(&world, leader).await.unwrap().active, PREVIOUS);
+    assert_eq!(upgrade(&world, leader).await.unwrap().active, FORMAT_BASELINE);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_activates_the_format_that_it_needs_through_any_node() {
-    for role in 0..3 {
+async fn a_write_activates_the_format_that_it_needs_through_any_server() {
+    for role in 0..2 {
         let world = upgraded().await;
-        let [leader, follower, _] = world.roles();
-        world.serve([leader, follower, CLIENT][role], new_feature()).await.unwrap();
-        until_all_report(&world, FORMAT_OF_MESH, UpgradeStage::Pending).await;
+        use_new_feature(&world, world.roles()[role]).await.unwrap();
+        until_all_report(&world, FORMAT_OF_JOINING, UpgradeStage::Pending).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_cluster_serves_in_the_newest_format_although_a_server_has_just_failed() {
+    let world = World::start_with(|_, _| {}).await;
+    until("it has formed", async || world.node(1).status().servers.len() == SERVERS.len()).await;
+    world.kill(3);
+    until("it writes", async || world.write(CLIENT, "a", "1").await.is_ok()).await;
+    assert_eq!(upgrade(&world, world.leader()).await.unwrap().active, FORMAT_NEWEST);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_agent_from_before_the_previous_release_is_kept_out() {
+    let world = World::start_with(|config, _| {
+        if config.name == "n5" {
+            config.format_newest = FORMAT_BASELINE - 1;
+        }
+    })
+    .await;
+    until("it writes", async || world.write(CLIENT, "a", "1").await.is_ok()).await;
+    let join = PoolRequest::Join(vec![ip(1).to_string()]);
+    let refusal = world.serve(5, join.into()).await.unwrap_err().to_string();
+    assert!(refusal.contains("\"n5\" runs a Quorate before 0.1.3; upgrade all agents to 0.1.3"), "{refusal}");
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_protocol::{Body, FORMAT_OF_ZONES, Govern, NodeId, Placement, Reply};
+use quorate_protocol::{Body, Govern, NodeId};
 use tokio::time::sleep;
 
 use crate::cluster::world::*;
@@ -40,20 +40,4 @@ async fn a_leader_that_is_a_read_replica_hands_over_and_loses_its_vote() {
     })
     .await;
     world.write(replica, "a", "1").await.unwrap();
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_older_client_agent_gets_the_health_of_read_replicas() {
-    let world = World::start_with(|config, others| {
-        (others.expected, others.is_read_replica) = (2, config.name == "n3");
-        if config.name == "n4" {
-            config.format_newest = FORMAT_OF_ZONES - 1;
-        }
-    })
-    .await;
-    sleep(Duration::from_secs(15)).await;
-    for (client, placement) in [(4, Placement::Voter), (5, Placement::ReadReplica)] {
-        let Ok(Reply::Servers(servers)) = world.serve(client, Body::Servers).await else { panic!("{client} got none") };
-        assert_eq!((servers[2].healthy, servers[2].voter, &servers[2].placement), (true, false, &placement));
-    }
 }

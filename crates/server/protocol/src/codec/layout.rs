@@ -167,8 +167,9 @@ wire_struct!(FailoverTarget { peer, datacenter, partition, namespace });
 wire_enum!(AclEntry { 1 = Token(it), 2 = Policy(it), 3 = Role(it), 4 = AuthMethod(it), 5 = BindingRule(it) });
 wire_enum!(AclId { 1 = Token(id), 2 = Policy(id), 3 = Role(id), 4 = AuthMethod(name), 5 = BindingRule(id) });
 wire_struct!(Token {
-    accessor, secret, description, grants, is_local, auth_method, created_ns, expires_ns, stamp
-} label name since 10);
+    accessor, secret, description, grants, is_local, auth_method, created_ns, expires_ns, stamp,
+    name since 10 else String::new(),
+});
 wire_struct!(Grants { policies, roles, services, nodes, templates });
 wire_struct!(Link { id, name });
 wire_struct!(ServiceIdentity { service, datacenters });
@@ -177,8 +178,9 @@ wire_struct!(TemplatedPolicy { template, name, datacenters });
 wire_struct!(Policy { id, name, description, rules, datacenters, stamp });
 wire_struct!(Role { id, name, description, grants, stamp });
 wire_struct!(AuthMethod {
-    name, kind, display_name, description, token_ttl_ns, token_locality, config, stamp
-} label token_name_format since 10);
+    name, kind, display_name, description, token_ttl_ns, token_locality, config, stamp,
+    token_name_format since 10 else String::new(),
+});
 wire_struct!(BindingRule { id, description, auth_method, selector, bind_type, bind_name, bind_variables, stamp });
 wire_struct!(BuiltInCa { roots, key, revision, cluster since 19 else None });
 wire_struct!(Root { certificate, trusted_until_ms });

@@ -24,7 +24,7 @@ pub(crate) mod wire;
 use bytes::Bytes;
 use quorate_state::{Command, Operation, Record};
 
-pub use quorate_state::{FORMAT_FIRST, FORMAT_NEWEST, Format};
+pub use quorate_state::{FORMAT_BASELINE, FORMAT_FIRST, FORMAT_NEWEST, Format};
 pub use wire::{Malformed, NeedsNewerFormat};
 use wire::{Reader, Wire, Writer};
 
@@ -33,7 +33,7 @@ const FORMAT_MARK: u8 = 0;
 
 /// The format in which an operation is written: the active one, unless it activates a newer one. So servers that don't
 /// know that one stop there instead of continuing without it.
-pub fn format_of(operation: &Operation, active: Format) -> Format {
+fn format_of(operation: &Operation, active: Format) -> Format {
     match operation {
         Operation::ActivateFormat(format) => active.max(*format),
         _ => active,

@@ -77,14 +77,12 @@ pub(crate) struct Writer<'a> {
     bytes: &'a mut Vec<u8>,
     /// The oldest format that can express everything written so far, if this one can't.
     needed: Option<Format>,
-    /// Whether labels that the format lacks may be left out.
-    pub(crate) is_reply: bool,
 }
 
 impl<'a> Writer<'a> {
     /// Appends to `bytes`.
     pub(crate) fn new(bytes: &'a mut Vec<u8>, format: Format) -> Self {
-        Self { format, bytes, needed: None, is_reply: false }
+        Self { format, bytes, needed: None }
     }
 
     pub(crate) fn push(&mut self, byte: u8) {

@@ -1,4 +1,4 @@
-//! The layout of the doctor's replies. They exist since format 14.
+//! The layout of the doctor's replies.
 
 use quorate_doctor::{
     Certificate, Condition, Conflict, Diagnosis, DiskSpace, Exposure, Finding, NodeReport, Path, PortError, Rollout,
@@ -10,7 +10,7 @@ use crate::doctor::DoctorReply;
 
 wire_enum!(DoctorReply { 1 = Diagnosis(diagnosis), 2 = Report(report), 3 = Paths(paths) });
 wire_struct!(Diagnosis { agent, datacenter, examined_at_ms, examined, findings });
-wire_struct!(Finding { code, severity, nodes, message, remedy } hint since_ms since 17);
+wire_struct!(Finding { code, severity, nodes, message, remedy, since_ms });
 wire_enum!(Severity { 1 = Note, 2 = Warning, 3 = Critical });
 wire_struct!(NodeReport { clock_ms, exposure, certificates, unsaved_tokens, sync_problem, server });
 wire_enum!(SyncProblem { 1 = Unreadable(reason), 2 = Denied, 3 = Refused, 4 = NotRestored });

@@ -1,4 +1,4 @@
-//! The layout of requests and replies about several datacenters. They exist since format 7.
+//! The layout of requests and replies about several datacenters.
 
 use quorate_gossip::KeyReport;
 
@@ -27,7 +27,7 @@ wire_enum!(FederationReply {
     9 = LastDeletion(index),
     15 = IsRevoked(is_revoked),
 });
-wire_struct!(LinkStatus { datacenter, state, servers, round_trip } hint down_since_ms since 17);
+wire_struct!(LinkStatus { datacenter, state, servers, round_trip, down_since_ms });
 wire_enum!(LinkState { 1 = Local, 2 = Up, 3 = Connecting, 4 = NoLeader, 5 = Down(reason) });
 wire_struct!(ReplicationStatus {
     feed,
@@ -44,9 +44,5 @@ wire_struct!(Pull { feed, cursor, wants_tokens, wait });
 wire_struct!(Delta { cursor, lineage, restores, is_full, rules, changes });
 wire_enum!(KeyRequest { 1 = List, 2 = Install(key), 3 = Use(key), 4 = Remove(key) });
 wire_struct!(KeyReport { members, answers, failures, remarks, keys, primary_keys });
-
-// An older server couldn't copy config entries anyway, and its link must stay up.
-wire_struct!(Heartbeat { has_leader, configured_primary, federation } hint has_config since 9);
-
-// An older client agent gets the instances without learning where they are, which is better than none.
-wire_struct!(Execution { service, peer, dns_ttl, instances } hint datacenter since 7 hint failovers since 7);
+wire_struct!(Heartbeat { has_leader, configured_primary, federation, has_config });
+wire_struct!(Execution { service, peer, dns_ttl, instances, datacenter, failovers });

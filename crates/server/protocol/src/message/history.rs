@@ -1,4 +1,4 @@
-//! The layout of requests about the history, and of their replies. They exist since format 16.
+//! The layout of requests about the history, and of their replies.
 
 use quorate_state::history::{Conflict, Moment, Past};
 
@@ -46,7 +46,7 @@ wire_enum!(Kind {
     9 = Database,
     10 = Cluster,
 });
-wire_struct!(Timeline { lines, next, horizon } hint restored since 17);
+wire_struct!(Timeline { lines, next, horizon, restored });
 wire_struct!(Line {
     index,
     time_ms,

@@ -1,4 +1,4 @@
-//! The layout of searches and explanations. They exist since format 8.
+//! The layout of searches and explanations.
 
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
 use crate::inspect::{

@@ -1,4 +1,4 @@
-//! The layout of requests and replies about config entries and the CA of services. They exist since format 9.
+//! The layout of requests and replies about config entries and the CA of services.
 
 use quorate_mesh::{ConfigQuery, ConfigRequest, IntentionId};
 
@@ -27,9 +27,9 @@ wire_enum!(ConfigQuery {
     8 = Chain { service, options },
     9 = ServiceDefaults(service),
     10 = ProxyDefaults { service, upstreams },
-    11 = GatewayServices(gateway) since 15,
-    12 = Upstreams(service) since 15,
-    13 = VirtualIps(service) since 15,
+    11 = GatewayServices(gateway),
+    12 = Upstreams(service),
+    13 = VirtualIps(service),
 });
 wire_enum!(ServiceCaReply { 1 = Configuration(config), 2 = Signed { chain, roots_index }, 3 = RateLimited });
 wire_struct!(ServiceRoots { cluster_id, roots });

@@ -3,6 +3,9 @@
 //! A message starts with [`MESSAGE_VERSION`] and the format of its values, which are encoded as in commands. A reply
 //! has the format of its request. An error in a reply keeps everything that the caller acts on: whether a write may
 //! have been carried out, who leads, whether to try again.
+//!
+//! No message is written in a format before [`FORMAT_BASELINE`]. Release 0.1.3 sends some requests in older ones, down to
+//! the first, but it reads a reply in any format that it knows.
 
 mod doctor;
 mod federation;
@@ -20,11 +23,10 @@ mod request;
 use bytes::Bytes;
 
 use crate::codec::wire::{Malformed, NeedsNewerFormat, Reader, Wire, Writer, tagged};
-use crate::codec::{FORMAT_NEWEST, Format, known};
+use crate::codec::{FORMAT_BASELINE, FORMAT_NEWEST, Format, known};
 use crate::error::Refusal;
 use crate::query::Query;
 use crate::request::{Reply, Request};
-use crate::upgrade::worth_activating;
 
 /// The version of everything in a message except its values. There is only one so far.
 const MESSAGE_VERSION: u8 = 1;
@@ -60,31 +62,18 @@ pub fn encode_request(request: &Request, format: Format) -> Result<Bytes, Unsend
     encode(format, |out| request.put(out))
 }
 
-/// Encodes a request for a server that has said that it reads formats up to `newest`. It may have gone back to an older
-/// release since, so a format that never becomes active is used only if the request needs it.
-pub fn encode_request_up_to(request: &Request, newest: Format) -> Result<Bytes, Unsendable> {
-    match encode_request(request, worth_activating(newest)) {
-        Err(Unsendable::NeedsNewerFormat(lack)) => encode_request(request, lack.needed.min(newest)),
-        encoded => encoded,
-    }
-}
-
 /// Decodes a request. Also returns the format for its reply.
 pub fn decode_request(bytes: &[u8]) -> Result<(Request, Format), Malformed> {
     /// A request is decoded before its token is checked.
     const MEMORY_BYTES_MAX: usize = MESSAGE_BYTES_MAX;
     let (reader, format) = begin(bytes)?;
-    Ok((reader.with_memory_max(MEMORY_BYTES_MAX).last()?, format))
+    Ok((reader.with_memory_max(MEMORY_BYTES_MAX).last()?, format.max(FORMAT_BASELINE)))
 }
 
 /// Encodes a reply, leaving out an archive's bytes. If the reply is too long, it becomes an error that says so.
 pub fn encode_reply(reply: &Result<Reply, Refusal>, format: Format) -> Bytes {
-    let put = |reply: &Reply, out: &mut Writer<'_>| {
-        out.is_reply = true;
-        tagged(REPLY, reply, out);
-    };
     let refusal = match reply {
-        Ok(reply) => match encode(format, |out| put(reply, out)) {
+        Ok(reply) => match encode(format, |out| tagged(REPLY, reply, out)) {
             Ok(bytes) => return bytes,
             Err(error) => Refusal::Unsendable(format!("{}: {error}", refusal::UNSENDABLE)),
         },

@@ -1,29 +1,12 @@
-//! Tags, hints, and the layout of the standard types that only messages contain.
+//! The layout of the standard types that only messages contain.
 
 use std::net::IpAddr;
 use std::time::Duration;
 
-use crate::codec::Format;
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, tagged};
 
 /// A placeholder tag for values that never leave the agent. It is never decoded.
 pub(super) const NEVER_SENT: u8 = 255;
-
-pub(super) fn tagged_since(format: Format, tag: u8, value: &impl Wire, out: &mut Writer<'_>) {
-    out.need(format);
-    tagged(tag, value, out);
-}
-
-/// Writes a flag about access control. Older formats leave it out, which does no harm.
-pub(super) fn put_hint(flag: bool, out: &mut Writer<'_>) {
-    if out.knows(5) {
-        flag.put(out);
-    }
-}
-
-pub(super) fn take_hint(from: &mut Reader<'_>) -> Result<bool, Malformed> {
-    if from.knows(5) { Wire::take(from) } else { Ok(false) }
-}
 
 impl Wire for IpAddr {
     fn put(&self, out: &mut Writer<'_>) {

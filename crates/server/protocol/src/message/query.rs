@@ -1,6 +1,5 @@
 //! The layout of queries and their answers.
 
-use super::plain::{put_hint, take_hint};
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
 use crate::query::{
     AclQuery, Answer, FilterText, HealthQuery, Indexed, Instance, NodeEntries, NodeMeta, NodeServices, Overview, Query,
@@ -23,22 +22,22 @@ wire_enum!(Query {
     13 = Session(id),
     14 = NodeSessions(node),
     15 = Sessions,
-    16 = Coordinates(segment) since 3,
-    17 = NodeCoordinate { node, segment } since 3,
-    18 = Autopilot since 3,
-    19 = NodesAt(address) since 3,
-    20 = InstancesAt(address) since 3,
-    21 = NodeChange(node) since 3,
-    22 = AllPrepared since 4,
-    23 = Prepared(id) since 4,
-    24 = Acl(query) since 5,
-    25 = MeshInstances { service, tags, meta, filter } since 9,
-    26 = MeshHealth(query) since 9,
-    27 = ServiceRoots since 9,
-    28 = Config(query) since 9,
-    29 = Changes(subscription) since 13,
-    30 = IngressHealth(query) since 15,
-    50 = Summary(query) since 5,
+    16 = Coordinates(segment),
+    17 = NodeCoordinate { node, segment },
+    18 = Autopilot,
+    19 = NodesAt(address),
+    20 = InstancesAt(address),
+    21 = NodeChange(node),
+    22 = AllPrepared,
+    23 = Prepared(id),
+    24 = Acl(query),
+    25 = MeshInstances { service, tags, meta, filter },
+    26 = MeshHealth(query),
+    27 = ServiceRoots,
+    28 = Config(query),
+    29 = Changes(subscription),
+    30 = IngressHealth(query),
+    50 = Summary(query),
 });
 wire_enum!(AclQuery {
     1 = Entry(id),
@@ -67,16 +66,16 @@ wire_enum!(Answer {
     9 = Health(instances),
     10 = NodeEntries(entries),
     11 = Sessions(sessions),
-    12 = Coordinates(coordinates) since 3,
-    13 = Autopilot(autopilot) since 3,
-    14 = Change(index) since 3,
-    15 = Queries(queries) since 4,
-    16 = Execution(execution) since 4,
-    17 = Acl(entries) since 5,
-    18 = ServiceRoots(roots) since 9,
-    19 = Json(text) since 9,
-    29 = Changes(batch) since 13,
-    50 = Summary(summary) since 5,
+    12 = Coordinates(coordinates),
+    13 = Autopilot(autopilot),
+    14 = Change(index),
+    15 = Queries(queries),
+    16 = Execution(execution),
+    17 = Acl(entries),
+    18 = ServiceRoots(roots),
+    19 = Json(text),
+    29 = Changes(batch),
+    50 = Summary(summary),
 });
 wire_struct!(NodeServices { node, has_services, services });
 wire_struct!(Instance { node, service, checks });
@@ -101,7 +100,9 @@ wire_struct!(ServiceSummary {
     is_native,
     proxies,
     transparent_proxies,
-} hint links since 15 hint has_gateway since 15);
+    links,
+    has_gateway,
+});
 wire_struct!(Overview { nodes, services, checks });
 wire_struct!(Usage { nodes, services, instances, typical_instances, native_instances, kinds });
 wire_struct!(Tally { passing, warning, critical });
@@ -112,11 +113,11 @@ impl Wire for Indexed {
     fn put(&self, out: &mut Writer<'_>) {
         self.index.put(out);
         self.answer.put(out);
-        put_hint(self.is_filtered, out);
+        self.is_filtered.put(out);
     }
 
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(Self::new(Wire::take(from)?, Wire::take(from)?).filtered(take_hint(from)?))
+        Ok(Self::new(Wire::take(from)?, Wire::take(from)?).filtered(Wire::take(from)?))
     }
 }
 

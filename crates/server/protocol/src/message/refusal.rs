@@ -7,7 +7,6 @@ use quorate_base::account::NoRoom;
 use quorate_consensus::{Outcome, ProposeError};
 use quorate_state::Refusal as StateRefusal;
 
-use super::plain::tagged_since;
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, tagged, wire_enum, wire_field, wire_struct};
 use crate::error::{Busy, Denial, RateLimited, ReadError, Refusal, TooManyWatches};
 use crate::permissions::UNCONFIRMED;
@@ -56,23 +55,18 @@ impl Wire for Refusal {
             Self::TooCostly(text) => tagged(5, text, out),
             Self::ConnectDisabled
             | Self::NeedsNewerFormat(_)
+            | Self::NeedsOwnServers(_)
             | Self::NothingToRemove(_)
             | Self::Unsendable(_)
             | Self::RateLimited(_)
             | Self::Other(_) => tagged(6, &self.to_string(), out),
             Self::NoRoom(error) => tagged(7, error, out),
             Self::Busy(error) => tagged(8, error, out),
-            Self::Denied(denial) => tagged_since(5, 9, &denial.to_string(), out),
-            Self::AclsDisabled => {
-                out.need(5);
-                out.push(10);
-            }
-            Self::Remote(text) => tagged_since(7, 11, text, out),
-            Self::NotPrimary => {
-                out.need(7);
-                out.push(12);
-            }
-            Self::LinkBusy(text) => tagged_since(7, 13, text, out),
+            Self::Denied(denial) => tagged(9, &denial.to_string(), out),
+            Self::AclsDisabled => out.push(10),
+            Self::Remote(text) => tagged(11, text, out),
+            Self::NotPrimary => out.push(12),
+            Self::LinkBusy(text) => tagged(13, text, out),
         }
     }
 
@@ -86,11 +80,11 @@ impl Wire for Refusal {
             6 => Self::from_text(Wire::take(from)?),
             7 => Self::NoRoom(Wire::take(from)?),
             8 => Self::Busy(Wire::take(from)?),
-            9 if from.knows(5) => Self::Denied(Denial::from_text(Wire::take(from)?)),
-            10 if from.knows(5) => Self::AclsDisabled,
-            11 if from.knows(7) => Self::Remote(Wire::take(from)?),
-            12 if from.knows(7) => Self::NotPrimary,
-            13 if from.knows(7) => Self::LinkBusy(Wire::take(from)?),
+            9 => Self::Denied(Denial::from_text(Wire::take(from)?)),
+            10 => Self::AclsDisabled,
+            11 => Self::Remote(Wire::take(from)?),
+            12 => Self::NotPrimary,
+            13 => Self::LinkBusy(Wire::take(from)?),
             tag => return Err(Malformed::Tag(tag)),
         })
     }
@@ -102,7 +96,7 @@ wire_struct!(TooManyWatches { limit });
 wire_struct!(Busy { limit });
 wire_enum!(Outcome { 1 = Unchanged, 2 = Unknown });
 
-wire_enum!(StateRefusal { 1 = InvalidSession(id), 2 = Invalid(reason), 3 = NotPrimary since 7, 4 = Fenced since 11, 5 = Outdated since 19 });
+wire_enum!(StateRefusal { 1 = InvalidSession(id), 2 = Invalid(reason), 3 = NotPrimary, 4 = Fenced, 5 = Outdated since 19 });
 
 impl Wire for ProposeError {
     fn put(&self, out: &mut Writer<'_>) {

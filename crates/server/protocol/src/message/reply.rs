@@ -4,7 +4,7 @@ use quorate_consensus::{LogId, Member, Progress, Role};
 use quorate_state::{Response, TxnError, TxnResult, ValueShown};
 use tokio::sync::mpsc;
 
-use super::plain::{NEVER_SENT, put_hint, take_hint};
+use super::plain::NEVER_SENT;
 use crate::certificates::Grant;
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
 use crate::dry_run::{DryRun, EntryKind, PlannedChange};
@@ -29,22 +29,22 @@ wire_enum!(Reply {
     10 = Archive(archive),
     11 = ReadIndex(index),
     12 = Servers(servers),
-    13 = Acl(entry) since 5,
-    14 = Holder(holder) since 5,
-    15 = Control(answer) since 6,
-    16 = Federation(reply) since 7,
-    17 = Inspected(found, freshness) since 8,
-    18 = ServiceCa(reply) since 9,
-    19 = Configured(outcome) since 9,
-    20 = Doctor(reply) since 14,
-    21 = History(outcome, freshness) since 16,
+    13 = Acl(entry),
+    14 = Holder(holder),
+    15 = Control(answer),
+    16 = Federation(reply),
+    17 = Inspected(found, freshness),
+    18 = ServiceCa(reply),
+    19 = Configured(outcome),
+    20 = Doctor(reply),
+    21 = History(outcome, freshness),
     22 = DryRun(outcome) since 18,
     23 = JoinToken(token) since 19,
     24 = Cluster(overview) since 19,
     25 = FederationAccess(access) since 20,
-    30 = AuthUrl(url) since 5,
-    40 = Roots(roots) since 5,
-    41 = Grant(grant) since 5,
+    30 = AuthUrl(url),
+    40 = Roots(roots),
+    41 = Grant(grant),
     255 = Pool(reply),
 });
 
@@ -53,12 +53,12 @@ impl Wire for Answered {
     fn put(&self, out: &mut Writer<'_>) {
         self.answer.put(out);
         self.freshness.put(out);
-        put_hint(self.has_new_permissions, out);
+        self.has_new_permissions.put(out);
     }
 
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let answered = Self::new(Wire::take(from)?, Wire::take(from)?);
-        Ok(Self { has_new_permissions: take_hint(from)?, ..answered })
+        Ok(Self { has_new_permissions: Wire::take(from)?, ..answered })
     }
 }
 
@@ -85,8 +85,8 @@ impl Wire for PoolReply {
 
 wire_struct!(Holder { accessor, expires_ms, rules, allows_by_default });
 wire_struct!(Grant { certificate, roots, configuration, token, access since 19 else None });
-wire_struct!(EventList { index, events, is_filtered since 5 else false });
-wire_struct!(TxnAnswer { outcome, freshness, is_filtered since 5 else false });
+wire_struct!(EventList { index, events, is_filtered });
+wire_struct!(TxnAnswer { outcome, freshness, is_filtered });
 wire_struct!(DryRun { errors, changes, count });
 wire_struct!(PlannedChange { kind, action, name, node });
 wire_enum!(EntryKind { 1 = Key, 2 = Node, 3 = Service, 4 = Check, 5 = Session });
@@ -94,7 +94,7 @@ wire_struct!(TxnError { operation, reason });
 wire_enum!(TxnResult { 1 = Key(key, entry, shown), 2 = Node(node), 3 = Service(service), 4 = Check(check) });
 wire_enum!(ValueShown { 1 = Yes, 2 = No });
 wire_struct!(Freshness { known_leader, last_contact_ms });
-wire_enum!(Response { 1 = Done, 2 = Flag(flag), 3 = Session(id), 4 = Txn(outcome), 5 = Refused(refusal), 6 = Acl(entry) since 5 });
+wire_enum!(Response { 1 = Done, 2 = Flag(flag), 3 = Session(id), 4 = Txn(outcome), 5 = Refused(refusal), 6 = Acl(entry) });
 wire_struct!(Member { name, address });
 wire_struct!(Counts { keys, nodes, services, instances });
 wire_struct!(Status { id, name, datacenter, role, term, format_newest, servers, progress, fatal, disk_full });

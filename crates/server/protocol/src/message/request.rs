@@ -1,6 +1,6 @@
 //! The layout of requests.
 
-use super::plain::{NEVER_SENT, put_hint};
+use super::plain::NEVER_SENT;
 use crate::PoolRequest;
 use crate::caller::Caller;
 use crate::certificates::{Applicant, CertificateNames, LocalKey};
@@ -36,7 +36,7 @@ wire_enum!(StatusFreshness { 1 = Local, 2 = After(consistency) });
 wire_enum!(Consistency { 1 = Default, 2 = Consistent, 3 = Stale(age_max) });
 wire_struct!(Txn { operations, places, incomplete, unknown_verbs, writes, consistency });
 
-// In an older format the answer is not sorted, which is better than none.
+// Here and in `Caller`, the formats before the baseline are only read.
 wire_struct!(Ask { query, consistency, wait } hint near since 3);
 
 /// It takes no bytes: a private key never leaves its machine.
@@ -84,12 +84,7 @@ const BORROWER: u8 = 2;
 impl Wire for Caller {
     fn put(&self, out: &mut Writer<'_>) {
         self.token().unwrap_or("").to_owned().put(out);
-        if self.is_borrower() {
-            out.need(15);
-            out.push(BORROWER);
-        } else {
-            put_hint(self.is_itself(), out);
-        }
+        out.push(if self.is_borrower() { BORROWER } else { self.is_itself().into() });
     }
 
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
@@ -97,7 +92,7 @@ impl Wire for Caller {
         match if from.knows(5) { from.byte()? } else { 0 } {
             0 => Ok(Self::with_token(&secret)),
             1 => Ok(Self::itself()),
-            BORROWER if from.knows(15) => Ok(Self::with_token(&secret).borrowed()),
+            BORROWER => Ok(Self::with_token(&secret).borrowed()),
             tag => Err(Malformed::Tag(tag)),
         }
     }

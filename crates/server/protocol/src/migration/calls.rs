@@ -4,17 +4,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use quorate_state::{FORMAT_OF_MIGRATION, Format, MigrationStatus};
+use quorate_state::{FORMAT_BASELINE, MigrationStatus};
 
 use super::operator::Report;
 use crate::codec::decode_with_format;
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
-
-/// The first format in which a migration can be finished.
-pub const FORMAT_OF_FINISH: Format = 12;
-
-/// The first format in which a server reports the calls that it has refused.
-const FORMAT_OF_UNSUPPORTED: Format = 14;
 
 /// A call to one server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,19 +39,19 @@ pub enum MigrationReply {
     Unsupported(BTreeMap<String, u64>),
 }
 
-wire_enum!(MigrationRequest { 1 = Follow { seen, report }, 2 = Reports, 3 = Unsupported since 14 });
+wire_enum!(MigrationRequest { 1 = Follow { seen, report }, 2 = Reports, 3 = Unsupported });
 wire_enum!(MigrationReply {
     1 = Status(status),
     2 = Reports(reports),
-    3 = Finished since 12,
-    4 = Unsupported(counts) since 14,
+    3 = Finished,
+    4 = Unsupported(counts),
 });
 wire_struct!(Report { epoch, is_drained, consul_servers });
 
 impl MigrationRequest {
     /// Its bytes.
     pub fn encode(&self) -> Bytes {
-        encode(self, if *self == Self::Unsupported { FORMAT_OF_UNSUPPORTED } else { FORMAT_OF_MIGRATION })
+        encode(self)
     }
 
     /// Reads those.
@@ -69,12 +63,7 @@ impl MigrationRequest {
 impl MigrationReply {
     /// Its bytes.
     pub fn encode(&self) -> Bytes {
-        let format = match self {
-            Self::Status(_) | Self::Reports(_) => FORMAT_OF_MIGRATION,
-            Self::Finished => FORMAT_OF_FINISH,
-            Self::Unsupported(_) => FORMAT_OF_UNSUPPORTED,
-        };
-        encode(self, format)
+        encode(self)
     }
 
     /// Reads those.
@@ -83,8 +72,8 @@ impl MigrationReply {
     }
 }
 
-fn encode(message: &impl Wire, format: Format) -> Bytes {
-    let mut bytes = vec![format];
-    message.put(&mut Writer::new(&mut bytes, format));
+fn encode(message: &impl Wire) -> Bytes {
+    let mut bytes = vec![FORMAT_BASELINE];
+    message.put(&mut Writer::new(&mut bytes, FORMAT_BASELINE));
     bytes.into()
 }

@@ -6,6 +6,6 @@ mod operator;
 
 pub use quorate_state::Phase;
 
-pub use self::calls::{FORMAT_OF_FINISH, MigrationReply, MigrationRequest};
+pub use self::calls::{MigrationReply, MigrationRequest};
 pub use self::files::{ANY_POOL_FILE, MIGRATION_FILE, OWN_POOL_FILE, SUCCESSORS_FILE};
 pub use self::operator::*;

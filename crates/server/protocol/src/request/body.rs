@@ -126,14 +126,14 @@ requests! {
         }
         /// Reports a node's network coordinate, which a server will write to the catalog together with others.
         ReportCoordinate(report: NodeCoordinate) => {
-            tag: 15 since 3,
+            tag: 15,
             call: report_coordinate -> () = Reply::Done => (),
             rules: Rules::new(Idempotent, Unlimited, Data, Server(Consistency::STALE), Need::Node(&report.node)),
         }
         /// Finds the prepared query for a name or id, and fills it in if it is a template. The answer is
         /// [`Answer::Queries`](crate::Answer::Queries).
         Explain(name: Box<str>, consistency: Consistency) => {
-            tag: 16 since 4,
+            tag: 16,
             call: explain -> Answered = Reply::Answered(answered) => answered,
             consistency: consistency,
             rules: Rules::new(Read, ReadRate, Data, Server(*consistency), Need::CheckedLater),
@@ -141,7 +141,7 @@ requests! {
         /// Runs a prepared query, whose own token may stand in for the caller's. The answer is
         /// [`Answer::Execution`](crate::Answer::Execution).
         Execute(execute: Box<Execute>, consistency: Consistency) => {
-            tag: 17 since 4,
+            tag: 17,
             call: execute -> Answered = Reply::Answered(answered) => answered,
             consistency: consistency,
             rules: Rules::new(Read, ReadRate, Data, Nobody, Need::CheckedLater),
@@ -155,12 +155,12 @@ requests! {
         /// A request to the built-in CA.
         #[from]
         Ca(request: CaRequest) => {
-            tag: 40 since 5,
+            tag: 40,
             rules: request.rules(),
         }
         /// Changes the ACL system. The reply is the entry that was written; `None` after a delete.
         Acl(request: AclRequest) => {
-            tag: 18 since 5,
+            tag: 18,
             call: change_acl -> Option<AclEntry> = Reply::Acl(entry) => entry,
             rules: {
                 let effect = if let AclRequest::Write(_) | AclRequest::Delete(_) = request { MayRevoke } else { Write };
@@ -170,37 +170,37 @@ requests! {
         }
         /// The rules of the caller's own token. Client agents ask servers.
         Resolve => {
-            tag: 19 since 5,
+            tag: 19,
             call: resolve -> Holder = Reply::Holder(holder) => holder,
             rules: Rules::new(Read, Unlimited, Data, Nobody, Need::Nothing),
         }
         /// A step of logging in.
         Login(login: Box<Login>) => {
-            tag: 30 since 5,
+            tag: 30,
             call: log_in -> LoginOutcome = reply @ (Reply::Acl(_) | Reply::AuthUrl(_)) => LoginOutcome::of(reply)?,
             rules: Rules::new(Write, WriteRate, Global, Nobody, Need::Nothing),
         }
         /// Deletes the caller's token, if it came from a login.
         Logout => {
-            tag: 31 since 5,
+            tag: 31,
             call: log_out -> () = Reply::Done => (),
             rules: Rules::new(MayRevoke, WriteRate, Global, Nobody, Need::Nothing),
         }
         /// A message from a server to the leader's failover controller.
         Control(message: Bytes) => {
-            tag: 20 since 6,
+            tag: 20,
             call: control -> Bytes = Reply::Control(answer) => answer,
             rules: Rules::new(Write, Unlimited, Data, OnlyServers, Need::Forbidden),
         }
         /// A request about several datacenters.
         #[from(FederationRequest)]
         Federation(request: Box<FederationRequest>) => {
-            tag: 21 since 7,
+            tag: 21,
             rules: request.rules(),
         }
         /// Searches or explains something.
         Inspect(inspect: Box<Inspect>, consistency: Consistency) => {
-            tag: 22 since 8,
+            tag: 22,
             call: inspect -> (Inspected, Freshness) = Reply::Inspected(found, freshness) => (*found, freshness),
             consistency: consistency,
             rules: match &**inspect {
@@ -217,7 +217,7 @@ requests! {
         /// An operator's request about databases, which may do no more than this access to `operator` allows. Any server
         /// answers it. The reply is empty if that server runs no failover.
         Failover(access: Access, message: Bytes) => {
-            tag: 23 since 8,
+            tag: 23,
             call: failover -> Bytes = Reply::Control(answer) => answer,
             // Reads go on without a leader. For a change, a token that was just revoked must not count.
             rules: match *access == Access::Read {
@@ -228,25 +228,25 @@ requests! {
         /// A request to the CA of services.
         #[from(ServiceCaRequest)]
         ServiceCa(request: Box<ServiceCaRequest>) => {
-            tag: 24 since 9,
+            tag: 24,
             consistency: request,
             rules: request.rules(),
         }
         /// Changes a config entry or an intention, in the primary datacenter. The permission depends on the entry.
         Config(request: Box<ConfigRequest>) => {
-            tag: 25 since 9,
+            tag: 25,
             call: configure -> Configured = Reply::Configured(outcome) => outcome,
             rules: Rules::new(MayRevoke, WriteRate, Global, Leader, Need::CheckedLater),
         }
         /// A request that examines the cluster, or records a backup.
         #[from]
         Doctor(request: DoctorRequest) => {
-            tag: 26 since 14,
+            tag: 26,
             rules: request.rules(),
         }
         /// Reads or changes the history, or takes a change back.
         History(request: Box<HistoryRequest>, consistency: Consistency) => {
-            tag: 27 since 16,
+            tag: 27,
             call: history -> (HistoryOutcome, Freshness) = Reply::History(outcome, freshness) => (*outcome, freshness),
             consistency: consistency,
             rules: {
@@ -295,7 +295,6 @@ impl Proposal {
             Operation::Txn(_)
             | Operation::Acl(_)
             | Operation::Reap(_)
-            | Operation::ActivateFormat(_)
             | Operation::Documents(_)
             | Operation::Federation(_)
             | Operation::Config(_)
@@ -306,6 +305,7 @@ impl Proposal {
             | Operation::Roster(_)
             | Operation::SetCa(_) => CheckedBy::OnlyServers,
             Operation::Key(_)
+            | Operation::ActivateFormat(_)
             | Operation::SetManualIps(..)
             | Operation::SessionCreate(_)
             | Operation::SessionDestroy(_)

@@ -66,7 +66,7 @@ requests! {
             /// The other half.
             private_key: LocalKey,
         } => {
-            tag: 5 since 15,
+            tag: 5,
             call: sign_gateway_leaf -> Option<Signed> = Reply::ServiceCa(reply) => Signed::of(*reply)?,
             rules: {
                 let need = Need::Permission(Resource::Service, Access::Write, service);

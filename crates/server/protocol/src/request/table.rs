@@ -11,7 +11,7 @@
 /// ```
 ///
 /// - `tag` is its first byte between nodes, and the fields follow in order. So neither may ever change. A request that
-///   was added later names its first format: `tag: 25 since 9`. An enum that is never sent has no tags.
+///   was added later names its first format: `tag: 28 since 18`. An enum that is never sent has no tags.
 /// - `call` becomes a function in [`calls`](crate::calls), which takes the variant's fields. It names the type of the
 ///   reply, and where that is found in a [`Reply`]. For a boxed reply, write `PATTERN in VARIANT`.
 /// - `consistency` is the field that lets a read be stale, or the inner request that has it.

@@ -3,6 +3,8 @@
 
 use std::fmt;
 
+use quorate_state::{FORMAT_BASELINE, Format};
+
 use super::names::{BUILD, FORMAT, ID, PROGRAM, PROGRAM_AMONG_CONSUL, PROGRAM_IN_MIXED_WAN, Tags, value};
 
 /// A build of Quorate.
@@ -25,16 +27,20 @@ impl fmt::Display for QuorateBuild<'_> {
 
 /// The build of the member with these tags; `None` if it doesn't run Quorate.
 pub fn quorate_build(tags: &Tags) -> Option<QuorateBuild<'_>> {
-    let advertised =
-        [PROGRAM, PROGRAM_AMONG_CONSUL, PROGRAM_IN_MIXED_WAN].into_iter().find_map(|name| tags.get(name))?;
-    // Releases before 0.1.3 all call themselves 0.1.0, but each reads a different format.
-    let release = match (advertised.as_str(), value(tags, FORMAT)) {
-        ("0.1.0", "6") => "0.1.1",
-        ("0.1.0", "12") => "0.1.2",
-        (release, _) => release,
-    };
+    let release = [PROGRAM, PROGRAM_AMONG_CONSUL, PROGRAM_IN_MIXED_WAN].into_iter().find_map(|name| tags.get(name))?;
     let revision = value(tags, BUILD).split_once(':').map_or("", |(_, revision)| revision);
     Some(QuorateBuild { release, revision })
+}
+
+/// Fails with a sentence if a member runs a Quorate from before the previous release.
+pub(super) fn check_not_outdated(name: &str, tags: &Tags) -> Result<(), String> {
+    if quorate_build(tags).is_some() && value(tags, FORMAT).parse().is_ok_and(|it: Format| it < FORMAT_BASELINE) {
+        return Err(format!(
+            "{name:?} runs a Quorate before 0.1.3; upgrade all agents to 0.1.3 and run quorate operator upgrade \
+             finalize before you start a later release"
+        ));
+    }
+    Ok(())
 }
 
 /// Major and minor versions. `testing/acceptance/differential` runs with a release of each.
@@ -74,6 +80,6 @@ pub fn check_build(name: &str, tags: &Tags) -> Result<(), String> {
 }
 
 /// The newest format that the node with this id reads, if these tags are its own.
-pub fn format_of(tags: &Tags, id: uuid::Uuid) -> Option<quorate_state::Format> {
+pub fn format_of(tags: &Tags, id: uuid::Uuid) -> Option<Format> {
     value(tags, FORMAT).parse().ok().filter(|_| value(tags, ID).parse() == Ok(id))
 }

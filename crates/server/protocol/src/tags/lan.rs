@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use uuid::Uuid;
 
+use super::builds::check_not_outdated;
 use super::names::{
     BUILD, CLIENT, CLUSTER, CONSUL_AGENTS, DATACENTER, IN_WAN, NOT_CONSUL, PROGRAM, PROGRAM_AMONG_CONSUL,
     PROGRAM_IN_MIXED_WAN, ROLE, ROLE_AMONG_CONSUL, SERVER, STANDING, Tags, value,
@@ -134,6 +135,7 @@ impl Own {
         if tag(ROLE).ends_with(IN_WAN) || tags.contains_key(PROGRAM_IN_MIXED_WAN) {
             return Err(format!("{name:?} at {address} is in a WAN pool, and this is a LAN pool; check the port"));
         }
+        check_not_outdated(name, tags)?;
         match (kind, PoolKind::of(tags)) {
             (PoolKind::Quorate, Some(PoolKind::Consul)) => {
                 welcome.check(tags).map_err(|problem| format!("{name:?} at {address} {problem}"))?;

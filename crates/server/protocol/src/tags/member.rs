@@ -163,7 +163,7 @@ pub struct Server {
     pub expected: usize,
     /// The newest format that it can read.
     pub format_newest: Format,
-    /// The active format, if that is one that had to be finalized.
+    /// The active format, once that is the baseline or a later one.
     pub format_finalized: Option<Format>,
     /// Whether it says that it can't store or apply entries.
     pub is_failing: bool,

@@ -25,7 +25,7 @@ pub(super) const BUILD: &str = "build";
 pub(super) const ALONE: &str = "bootstrap";
 pub(super) const EXPECTED: &str = "expect";
 pub(super) const FORMAT: &str = "format";
-/// The active format, once that is one that had to be finalized.
+/// A server's active format, once that is the baseline or a later one.
 pub const FORMAT_FINALIZED: &str = "format_finalized";
 /// Marks a server that can't store or apply entries at the moment.
 pub const FAILING: &str = "failing";

@@ -12,7 +12,7 @@ fn own(server: Option<OwnServer>) -> Own {
         version: "0.2.0".into(),
         revision: String::new(),
         consul_version: "1.13.9".into(),
-        format_newest: 3,
+        format_newest: quorate_state::FORMAT_NEWEST,
         server,
         standing: None,
         has_served: false,
@@ -81,6 +81,11 @@ fn strangers_are_refused_with_the_reason() {
     assert!(refusal(&cluster(2).tags()).contains("belongs to a different cluster"));
     let elsewhere = Own { datacenter: "dc2".into(), ..own(None) };
     assert!(refusal(&elsewhere.tags()).contains("in datacenter \"dc2\""));
+    let [previous, outdated] = [17, 12].map(|format_newest| Own { format_newest, ..cluster(1) });
+    assert_eq!((admit(&previous.tags()), wan_datacenter("n2", &previous.wan_tags(None))), (Ok(()), Ok("dc1")));
+    for refusal in [refusal(&outdated.tags()), wan_datacenter("n2", &outdated.wan_tags(None)).unwrap_err()] {
+        assert!(refusal.starts_with("\"n2\" runs a Quorate before 0.1.3; upgrade all agents to 0.1.3"), "{refusal}");
+    }
     assert_eq!(admit(&Tags::from([("role".into(), "web".into())])), Ok(()), "serf agents may join");
     let consul = Tags::from([("role".into(), "consul".into()), ("build".into(), "1.13.9:a".into())]);
     assert_eq!(refusal(&consul), "\"n2\" at 10.0.0.2 is an agent of Consul; each needs a pool of its own");
@@ -124,6 +129,4 @@ fn builds_are_told_apart() {
     };
     assert_eq!(build(&[("build", "1.13.9:abc")]), None);
     assert_eq!(build(&[("build", "1.13.9:abc"), ("quorate_agent", "0.1.3")]).unwrap(), "0.1.3+abc");
-    assert_eq!(build(&[("build", "1.13.9:"), ("quorate", "0.1.0"), ("format", "12")]).unwrap(), "0.1.2");
-    assert_eq!(build(&[("build", "1.13.9:"), ("quorate", "0.1.0"), ("format", "6")]).unwrap(), "0.1.1");
 }

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 
 use uuid::Uuid;
 
+use super::builds::check_not_outdated;
 use super::lan::is_of_consul;
 use super::member::Member;
 use super::names::{
@@ -38,7 +39,7 @@ pub fn wan_datacenter<'a>(name: &str, tags: &'a Tags) -> Result<&'a str, String>
     } else if !is_datacenter_name(datacenter) {
         Err(format!("{datacenter:?} is not the name of a datacenter"))
     } else {
-        Ok(datacenter)
+        check_not_outdated(name, tags).map(|()| datacenter)
     }
 }
 

@@ -11,12 +11,12 @@ use uuid::Uuid;
 use crate::apply::Outcome;
 use crate::effects::Effects;
 use crate::history::{Action, Event};
-use crate::quote;
 use crate::{
-    ANONYMOUS_TOKEN, AclEntry, AclId, AclOperation, BindingRule, EXPIRED_TOKENS_MAX, FORMAT_OF_READ_ONLY_POLICY,
-    Grants, Index, Link, MANAGEMENT_POLICY, Policy, Refusal, Response, Revocation, SecretDigest, Stamp, State, Token,
-    Topic, built_in_policy_name, parse_id,
+    ANONYMOUS_TOKEN, AclEntry, AclId, AclOperation, BindingRule, EXPIRED_TOKENS_MAX, Grants, Index, Link,
+    MANAGEMENT_POLICY, Policy, Refusal, Response, Revocation, SecretDigest, Stamp, State, Token, Topic,
+    built_in_policy_name, parse_id,
 };
+use crate::{quote, upgrade};
 
 impl State {
     pub(super) fn apply_acl(&mut self, operation: AclOperation, effects: &mut Effects) -> Response {
@@ -143,7 +143,7 @@ impl State {
 
     /// The original name of a policy that can't be deleted, and whose rules can't change.
     fn protected_policy(&self, id: Uuid) -> Option<&'static str> {
-        built_in_policy_name(id).filter(|_| id == MANAGEMENT_POLICY || self.format() >= FORMAT_OF_READ_ONLY_POLICY)
+        built_in_policy_name(id).filter(|_| id == MANAGEMENT_POLICY || self.follows(upgrade::MESH))
     }
 
     fn check_built_in(&self, policy: &Policy, old: &Policy) -> Outcome {

@@ -29,17 +29,12 @@ mod virtual_ips;
 
 use crate::effects::Effects;
 use crate::marks::Existence;
-use crate::{Changes, Command, FORMAT_OF_MESH, Format, Index, Operation, Reach, Refusal, Response, State, Topic};
+use crate::{Changes, Command, Index, Operation, Reach, Refusal, Response, State, Topic};
 
 pub use prepared::{QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, validate_query};
 pub(crate) use restore::Staging;
 pub use services::{validate_meta, validate_tags};
 pub use txn::TXN_ANSWER_BYTES_MAX;
-
-/// From this format on, commands are refused for making something too large: the answer of a transaction that writes,
-/// the tags of a service, the data of a node. Older entries are not, since a server that replays them must reach the
-/// same state as its peers did.
-pub(crate) const FORMAT_OF_BOUNDS: Format = 2;
 
 /// The outcome of a step: its result, or why it was refused, worded as clients expect.
 pub(crate) type Outcome<T = ()> = Result<T, String>;
@@ -105,11 +100,6 @@ impl State {
             Operation::Documents(change) => self.change_documents(*change, effects),
             Operation::Federation(operation) => Response::Flag(self.apply_federation(*operation, effects)),
         }
-    }
-
-    /// Whether the active format has a place for the mark of a topic. Proxies are older than their topics.
-    pub(crate) fn can_mark(&self, topic: &Topic) -> bool {
-        self.header.format >= FORMAT_OF_MESH || !matches!(topic, Topic::MeshService(_) | Topic::MeshHealth(_))
     }
 
     /// Records that a topic was touched at an index.

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::apply::{FORMAT_OF_BOUNDS, Outcome};
+use crate::apply::Outcome;
 use crate::effects::{Aspect, Effects};
 use crate::history::{Action, Event, LockLoss};
-use crate::quote;
 use crate::tables::fold;
 use crate::{CheckStatus, MEMBERSHIP_CHECK, Node, Service, Stamp, State, Topic};
+use crate::{quote, upgrade};
 
 /// How many bytes a node's own data may take. Answers repeat it for each instance on the node, so without a limit a few
 /// requests could make answers of any size. Consul's limits on metadata alone add up to 40 KiB.
@@ -25,7 +25,7 @@ enum NodeWithoutId {
 impl State {
     /// Writes a node. If its id is known under a different name, it is renamed, and whatever was on it is removed.
     pub(super) fn put_node(&mut self, mut node: Node, effects: &mut Effects) -> Outcome {
-        if self.header.format >= FORMAT_OF_BOUNDS {
+        if self.follows(upgrade::BOUNDS) {
             validate_size(&node)?;
         }
         let known = if node.id.is_empty() { None } else { self.node_by_id(&node.id).cloned() };

@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use crate::apply::Outcome;
 use crate::apply::sessions::LOCK_DELAY_MS_MAX;
-use crate::apply::{FORMAT_OF_BOUNDS, Outcome};
 use crate::effects::Effects;
 use crate::history::{self, Event, History};
 use crate::records::StateBuilder;
-use crate::{Header, Index, Key, Record, RestoreStep, State};
+use crate::{Header, Index, Key, Record, RestoreStep, State, upgrade};
 
 /// The largest index that a restored state may bring. It leaves room for indices to grow by one each nanosecond for
 /// well over a century, so that no archive can push them to where they can't grow any more.
@@ -102,7 +102,7 @@ impl State {
         };
         // A delay lasts as long as it had left when the state was saved, whatever that clock said. It is capped at the
         // longest delay that a session may ask for, or an archive could lock a key for ever.
-        let left_ms_max = if self.header.format >= FORMAT_OF_BOUNDS { LOCK_DELAY_MS_MAX } else { u64::MAX };
+        let left_ms_max = if self.follows(upgrade::BOUNDS) { LOCK_DELAY_MS_MAX } else { u64::MAX };
         let delays: Vec<(Key, u64)> = restored.keys.delays().map(|(key, until)| (key.clone(), *until)).collect();
         for (key, until_ms) in delays {
             let left_ms = until_ms.saturating_sub(saved.clock_ms).min(left_ms_max);

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::apply::{FORMAT_OF_BOUNDS, Outcome};
+use crate::apply::Outcome;
 use crate::effects::{Aspect, Effects};
 use crate::history::{Action, Event};
 use crate::tables::fold;
-use crate::{Service, Stamp, State, Topic, Weights};
+use crate::{Service, Stamp, State, Topic, Weights, upgrade};
 
 /// How many pairs a service's metadata may have, and how long keys and values may be. These are Consul's limits.
 const META_PAIRS_MAX: usize = 64;
@@ -35,7 +35,7 @@ impl State {
         validate_meta(&service.meta, &is_allowed).map_err(|reason| {
             format!("Invalid Service Meta for node {} and serviceID {}: {reason}", service.node, service.id)
         })?;
-        if self.header.format >= FORMAT_OF_BOUNDS {
+        if self.follows(upgrade::BOUNDS) {
             validate_tags(&service.id, &service.tags)?;
         }
         if self.node(&service.node).is_none() {

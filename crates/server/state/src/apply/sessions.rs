@@ -6,8 +6,7 @@ use std::sync::Arc;
 use crate::effects::Effects;
 use crate::history::{Author, Event, LockLoss};
 use crate::{
-    Check, CheckStatus, FORMAT_OF_SESSION_CHECKS, Key, Refusal, Response, Session, SessionBehavior, SessionId, Stamp,
-    State, Topic,
+    Check, CheckStatus, Key, Refusal, Response, Session, SessionBehavior, SessionId, Stamp, State, Topic, upgrade,
 };
 
 /// The longest lock delay, whatever a session or an archive asks for: one minute, as in Consul.
@@ -40,8 +39,7 @@ impl State {
     /// The checks whose status a session sets.
     pub(crate) fn checks_following<'a>(&'a self, session: &'a Session) -> impl Iterator<Item = &'a Arc<Check>> {
         let ids = self.catalog.session_checks.ids(&session.node, &session.name);
-        ids.take_while(|_| self.header.format >= FORMAT_OF_SESSION_CHECKS)
-            .filter_map(|id| self.check(&session.node, id))
+        ids.take_while(|_| self.follows(upgrade::SESSION_CHECKS)).filter_map(|id| self.check(&session.node, id))
     }
 
     fn can_live(&self, session: &Session) -> Result<(), String> {

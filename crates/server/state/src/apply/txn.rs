@@ -6,19 +6,19 @@
 //!
 //! A few operations can each read a large tree, so there is a limit on everything a transaction reads
 //! ([`TXN_ANSWER_BYTES_MAX`]). In a transaction that writes, the limit affects the state. So there it applies only from
-//! [`FORMAT_OF_BOUNDS`] on, when all servers know it.
+//! [`upgrade::BOUNDS`] on, when all servers know it.
 
 use std::sync::Arc;
 
+use crate::apply::Outcome;
 use crate::apply::keys::MISSING_KEY;
 use crate::apply::registration::{prepare_check, prepare_service, validate_node};
-use crate::apply::{FORMAT_OF_BOUNDS, Outcome};
 use crate::effects::Effects;
-use crate::quote;
 use crate::{
     CatalogVerb, Format, Key, KeyEntry, KeyOperation, KeyVerb, SessionReference, Stamp, State, TxnError, TxnOperation,
     TxnResult, ValueShown,
 };
+use crate::{quote, upgrade};
 
 /// How many bytes a transaction may read: the keys and values, plus [`READ_BYTES`] for each entry. That is enough for
 /// 128 values of the default maximum size. As JSON, such an answer takes some 100 MB.
@@ -36,7 +36,7 @@ impl ReadBudget {
 
     /// What a transaction that writes may read, in a given format.
     fn of_write(format: Format) -> Self {
-        if format >= FORMAT_OF_BOUNDS { Self::WHOLE } else { Self(usize::MAX) }
+        if format >= upgrade::BOUNDS { Self::WHOLE } else { Self(usize::MAX) }
     }
 
     /// Takes what an entry counts for. Once an entry doesn't fit, nothing after it does either.

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use crate::effects::Effects;
 use crate::{
-    FORMAT_OF_VIRTUAL_IPS, Reach, Refusal, Response, Service, ServiceAddress, Stamp, State, TERMINATING_GATEWAY, Topic,
-    VIRTUAL_IP_TAG, VIRTUAL_NETWORK, VirtualIp, is_virtual_ip_tag,
+    Reach, Refusal, Response, Service, ServiceAddress, Stamp, State, TERMINATING_GATEWAY, Topic, VIRTUAL_IP_TAG,
+    VIRTUAL_NETWORK, VirtualIp, is_virtual_ip_tag, upgrade,
 };
 
 /// The kinds of config entries that make a name a service, even without instances.
@@ -23,7 +23,7 @@ const MANUAL_IPS_MAX: usize = 64;
 impl State {
     /// Without a CA there is no mesh that could use them.
     fn has_virtual_ips(&self) -> bool {
-        self.header.format >= FORMAT_OF_VIRTUAL_IPS && self.service_ca.is_some()
+        self.follows(upgrade::VIRTUAL_IPS) && self.service_ca.is_some()
     }
 
     /// The address of a service, which gets one if it has none.
@@ -76,7 +76,7 @@ impl State {
     }
 
     /// Catches up with a state from before virtual IPs.
-    pub(super) fn assign_all_virtual_ips(&mut self, effects: &mut Effects) {
+    pub(crate) fn assign_all_virtual_ips(&mut self, effects: &mut Effects) {
         if !self.has_virtual_ips() {
             return;
         }

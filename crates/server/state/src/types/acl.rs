@@ -237,16 +237,6 @@ impl AclEntry {
         }
     }
 
-    /// Drops the name of a token, or the template for it, if this format has no place for it.
-    pub fn fit_into(&mut self, format: crate::Format) {
-        match self {
-            _ if format >= crate::FORMAT_OF_TOKEN_NAMES => {}
-            Self::Token(token) => Arc::make_mut(token).name.clear(),
-            Self::AuthMethod(method) => Arc::make_mut(method).token_name_format.clear(),
-            Self::Policy(_) | Self::Role(_) | Self::BindingRule(_) => {}
-        }
-    }
-
     /// Whether two entries differ in their stamps at most.
     pub fn is_same_as(&self, other: &Self) -> bool {
         let mut own = self.clone();

@@ -4,10 +4,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::{AclEntry, AclId, ConfigEdit, Format, Index, Key, KeyEntry, Token, Topic};
-
-/// The first format that can express a federation.
-pub const FORMAT_OF_FEDERATION: Format = 7;
+use crate::{AclEntry, AclId, ConfigEdit, Index, Key, KeyEntry, Token, Topic};
 
 /// How many deleted tokens are remembered, at about 150 bytes each. A secondary that has missed more needs a full copy.
 pub const REVOCATIONS_MAX: usize = 65_536;

@@ -5,10 +5,10 @@ use proptest::sample::select;
 use quorate_base::Coordinate;
 use quorate_state::{
     Autopilot, CatalogVerb, Check, CheckStatus, Command, ConfigChange, ConfigEdit, ConfigEntry, Connect,
-    Deregistration, FORMAT_OF_MESH, FORMAT_OF_VIRTUAL_IPS, Header, INGRESS_GATEWAY, Key, KeyEntry, KeyOperation,
-    KeyValue, KeyVerb, Links, Node, NodeCoordinate, Operation, PreparedQuery, Proxy, Record, Registration, RestoreStep,
-    Service, ServiceCa, ServiceCheckReference, ServiceRoot, Session, SessionBehavior, SessionId, SessionReference,
-    Stamp, TERMINATING_GATEWAY, Topic, TxnOperation,
+    Deregistration, Header, INGRESS_GATEWAY, Key, KeyEntry, KeyOperation, KeyValue, KeyVerb, Links, Node,
+    NodeCoordinate, Operation, PreparedQuery, Proxy, Record, Registration, RestoreStep, Service, ServiceCa,
+    ServiceCheckReference, ServiceRoot, Session, SessionBehavior, SessionId, SessionReference, Stamp,
+    TERMINATING_GATEWAY, Topic, TxnOperation, upgrade,
 };
 use uuid::Uuid;
 
@@ -139,7 +139,7 @@ pub(crate) fn on_mesh() -> impl Strategy<Value = Vec<Command>> {
         1 => index().prop_map(Operation::Reap),
         6 => gateway.prop_map(|registration| Operation::Register(Box::new(registration))),
         2 => (name(&SERVICES), manual).prop_map(|(service, addresses)| Operation::SetManualIps(service, addresses)),
-        3 => select(&[FORMAT_OF_MESH, FORMAT_OF_VIRTUAL_IPS][..]).prop_map(Operation::ActivateFormat),
+        3 => select(&[upgrade::MESH, upgrade::VIRTUAL_IPS][..]).prop_map(Operation::ActivateFormat),
         8 => (offset(), edit).prop_map(|(since, edit)| Operation::Config(ConfigChange { since, edits: vec![edit] }.into())),
         2 => ca.prop_map(|ca| Operation::SetServiceCa(ca.into())),
     ];
@@ -167,7 +167,7 @@ pub(crate) fn on_lists() -> BoxedStrategy<Operation> {
         8 => without_checks.prop_map(|registration| Operation::Register(Box::new(registration))).boxed(),
         16 => prop::collection::vec(step, 1..4).prop_map(Operation::Txn),
         1 => index().prop_map(Operation::Reap),
-        1 => Just(Operation::ActivateFormat(FORMAT_OF_MESH)),
+        1 => Just(Operation::ActivateFormat(upgrade::MESH)),
     ]
     .boxed()
 }

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseResult;
 use quorate_state::{
-    Changes, Command, ConfigEntry, FORMAT_OF_MESH, FORMAT_OF_VIRTUAL_IPS, Operation, Reach, Record, RestoreStep, State,
-    Topic, VIRTUAL_IP_TAG,
+    Changes, Command, ConfigEntry, Operation, Reach, Record, RestoreStep, State, Topic, VIRTUAL_IP_TAG, upgrade,
 };
 
 use crate::properties::commands::SERVICES;
@@ -14,7 +13,7 @@ use crate::properties::queries::health;
 
 /// If the instances through which a service is reached change, so does a topic that their query waited for, and its index rises.
 pub(crate) fn changes_wake_their_queries(old: &State, new: &State, changes: &Changes, what: &str) -> TestCaseResult {
-    if old.format() < FORMAT_OF_MESH {
+    if old.format() < upgrade::MESH {
         return Ok(());
     }
     for (reach, name) in [Reach::Mesh, Reach::Ingress].into_iter().flat_map(|reach| SERVICES.map(|name| (reach, name)))
@@ -43,7 +42,7 @@ pub(crate) fn virtual_ips_are_unique_and_stable(old: &State, new: &State, what: 
             let shown = instance.tagged_addresses.get(VIRTUAL_IP_TAG).map(|it| it.address.clone());
             prop_assert_eq!(
                 shown.is_some(),
-                new.format() >= FORMAT_OF_VIRTUAL_IPS && new.service_ca().is_some(),
+                new.format() >= upgrade::VIRTUAL_IPS && new.service_ca().is_some(),
                 "{}",
                 what
             );
@@ -62,7 +61,7 @@ fn a_restore_gives_no_virtual_ip_to_a_different_service() {
         let records = vec![Record::Config(router(name).into())];
         [RestoreStep::Begin(id), RestoreStep::Add { id, number: 0, records }, RestoreStep::Commit { id, steps: 1 }]
     };
-    let start = [Operation::ActivateFormat(FORMAT_OF_VIRTUAL_IPS), Operation::SetServiceCa(Box::default())];
+    let start = [Operation::ActivateFormat(upgrade::VIRTUAL_IPS), Operation::SetServiceCa(Box::default())];
     let restores = ["pay", "mail"].into_iter().flat_map(restore).map(Operation::Restore);
     let mut state = State::new();
     for (index, operation) in (1..).zip(start.into_iter().chain(restores)) {
@@ -75,7 +74,7 @@ fn a_restore_gives_no_virtual_ip_to_a_different_service() {
 fn the_format_of_virtual_ips_outdates_earlier_answers_about_them() {
     let mut state = State::new();
     let mut changes = Changes::default();
-    state.apply(5, Command::new(1, Operation::ActivateFormat(FORMAT_OF_VIRTUAL_IPS)), &mut changes);
+    state.apply(5, Command::new(1, Operation::ActivateFormat(upgrade::VIRTUAL_IPS)), &mut changes);
     assert!(changes.touches(&Topic::VirtualIps));
     assert_eq!(state.last_change(&Topic::VirtualIps), 5);
 }

@@ -10,8 +10,8 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use quorate_state::history::{self, Conflict, Log, Moment, Past, PastError, SettingsChange, Undo};
 use quorate_state::{
-    Changes, Command, ConfigChange, ConfigEdit, ConfigEntry, FORMAT_OF_HISTORY, Index, Key, KeyEntry, KeyOperation,
-    KeyValue, KeyVerb, Operation, Record, Response, RestoreStep, SessionReference, State, Topic, TxnOperation,
+    Changes, Command, ConfigChange, ConfigEdit, ConfigEntry, Index, Key, KeyEntry, KeyOperation, KeyValue, KeyVerb,
+    Operation, Record, Response, RestoreStep, SessionReference, State, Topic, TxnOperation, upgrade,
 };
 use uuid::Uuid;
 
@@ -113,7 +113,7 @@ impl World {
         let mut world =
             Self { state, twin, log_index: 1, now_ms: 0, versions: Vec::new(), saved: Vec::new(), is_lossless };
         prologue().into_iter().for_each(|command| drop(world.apply(command.operation)));
-        world.apply(Operation::ActivateFormat(FORMAT_OF_HISTORY));
+        world.apply(Operation::ActivateFormat(upgrade::HISTORY));
         world.versions = vec![(world.state.index(), world.now_ms, world.keys())];
         let small =
             SettingsChange { keeps_values: Some(true), bytes_max: Some(BYTES_MAX), ..SettingsChange::default() };
@@ -433,7 +433,7 @@ fn a_private_key_in_a_config_entry_is_never_kept() {
 
 #[test]
 fn the_command_that_begins_a_new_clusters_history_also_turns_on_old_values() {
-    for (formats, is_new) in [(&[FORMAT_OF_HISTORY][..], true), (&[FORMAT_OF_HISTORY - 1, FORMAT_OF_HISTORY], false)] {
+    for (formats, is_new) in [(&[upgrade::HISTORY][..], true), (&[upgrade::HISTORY - 1, upgrade::HISTORY], false)] {
         let mut state = State::new();
         for (index, format) in (1..).zip(formats) {
             state.apply(index, Command::new(1, Operation::ActivateFormat(*format)), &mut Changes::default());

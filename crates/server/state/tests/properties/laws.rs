@@ -6,8 +6,8 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use quorate_state::{
-    Changes, CheckStatus, Command, FORMAT_OF_MESH, KeyEntry, KeyVerb, Operation, Record, Response, RestoreStep, State,
-    Topic, TxnOperation,
+    Changes, CheckStatus, Command, KeyEntry, KeyVerb, Operation, Record, Response, RestoreStep, State, Topic,
+    TxnOperation, upgrade,
 };
 
 use crate::properties::commands::{ADDRESSES, SERVICES};
@@ -69,7 +69,7 @@ fn answers(state: &State, topics: &[Topic]) -> Answers {
         keys: state.keys_under(b"").map(|(key, entry)| (key.as_bytes().to_vec(), entry.clone())).collect(),
         each: topics.iter().map(|topic| (queries::answer(state, topic), state.last_change(topic))).collect(),
         catalog: state.last_change_of_catalog(),
-        marks_mesh: state.format() >= FORMAT_OF_MESH,
+        marks_mesh: state.format() >= upgrade::MESH,
     }
 }
 

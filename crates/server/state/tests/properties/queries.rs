@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use quorate_state::{CheckStatus, FORMAT_OF_VIRTUAL_IPS, Key, OnNode, State, Topic};
+use quorate_state::{CheckStatus, Key, OnNode, State, Topic, upgrade};
 
 use crate::properties::commands::{CONFIG_KINDS, KEYS, NODES, SERVICES, SESSIONS, session};
 
@@ -53,7 +53,7 @@ pub(crate) fn answer(state: &State, topic: &Topic) -> String {
         Topic::ConfigEntry(id) => text(state.config_entry(&id.0, &id.1)),
         Topic::ServiceCa => text(state.service_ca().map(|ca| (&ca.config, &ca.roots))),
         Topic::ServiceRoots => text(state.service_ca().map(|ca| &ca.roots)),
-        Topic::VirtualIps if state.format() < FORMAT_OF_VIRTUAL_IPS => "refused".to_owned(),
+        Topic::VirtualIps if state.format() < upgrade::VIRTUAL_IPS => "refused".to_owned(),
         Topic::VirtualIps => text(state.virtual_ips()),
         Topic::Checks => text(state.checks()),
         Topic::ChecksIn(status) => text(state.checks_in(*status)),

@@ -33,7 +33,7 @@ pub(super) async fn keyring(context: &Context, arguments: &Value<'_>) -> Outcome
         // These go into the pool's report. Any other refusal fails the whole call.
         Err(
             refusal @ (Refusal::Other(_)
-            | Refusal::NeedsNewerFormat(_)
+            | Refusal::NeedsOwnServers(_)
             | Refusal::Unsendable(_)
             | Refusal::RateLimited(_)),
         ) => Err(refusal),

@@ -49,8 +49,6 @@ impl Source {
                     self.cursor = cursor;
                     return Ok(update);
                 }
-                // Some server of this datacenter is still of an older release.
-                Err(Refusal::NeedsNewerFormat(_)) if self.subscription.is_some() => self.subscription = None,
                 Err(refusal)
                     if is_not_taken(&refusal)
                         && failing_since.get_or_insert_with(Instant::now).elapsed() < RETRY_FOR =>

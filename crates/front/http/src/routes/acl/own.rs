@@ -63,7 +63,7 @@ fn allows(permissions: &Permissions, request: &api::AuthorizationRequest) -> Res
 }
 
 pub(crate) async fn replication(call: Call) -> Result<Outcome, Refused> {
-    let copies = match call.ask_federation(&call.parameters.first("dc"), calls::replication()).await {
+    let copies = match call.ask_in(&call.parameters.first("dc"), calls::replication()).await {
         Ok(copies) => copies,
         Err(Refusal::NoPath) if call.remote_datacenter().is_none() => Vec::new(),
         Err(refusal) => return Err(refusal.into()),

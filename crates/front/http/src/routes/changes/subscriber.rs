@@ -121,7 +121,7 @@ impl Subscriber {
 fn refuse(refusal: Refusal) -> Refused {
     match refusal {
         Refusal::Filter(text) => Refused::bad_request(text),
-        Refusal::NeedsNewerFormat(text) => Refused {
+        Refusal::NeedsOwnServers(text) => Refused {
             status: StatusCode::NOT_IMPLEMENTED,
             text: format!("The servers can't stream changes, so use blocking queries: {text}").into(),
         },

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use quorate_mesh::grpc::Translation;
 use quorate_mesh::model::{Chain, ServiceDefaults};
 use quorate_mesh::{ConfigQuery, location};
-use quorate_protocol::{Consistency, Instance, Query, calls};
+use quorate_protocol::{Consistency, Instance, Query, Refusal, calls};
 use quorate_state::Reach;
 
 use super::{Explanation, services};
@@ -15,7 +15,7 @@ impl Explanation<'_> {
     /// Without one, only gRPC programs follow config entries. Any other failure is left to the queries that follow.
     pub(super) async fn has_mesh(&self) -> bool {
         let (roots, _) = calls::read(Query::ServiceRoots, Consistency::Default).split();
-        !self.call.serve_in("", roots).await.reply().await.is_err_and(|refusal| refusal.is_without_mesh())
+        !self.call.serve_in("", roots).await.reply().await.is_err_and(|refusal| refusal == Refusal::ConnectDisabled)
     }
 
     pub(super) async fn program(&mut self, destination: &str) -> Result<(), Refused> {

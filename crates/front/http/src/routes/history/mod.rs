@@ -8,10 +8,10 @@ use hyper::StatusCode;
 use quorate_api::acl::Time;
 use quorate_base::duration::GoDuration;
 use quorate_mesh::Kind as ConfigKind;
+use quorate_protocol::calls;
 use quorate_protocol::history::{
     AsOfQuery, HistoryError, HistoryReply, HistoryRequest, Kind, Target, TimelineQuery, UndoRequest, VersionsQuery,
 };
-use quorate_protocol::{Refusal, calls};
 use quorate_state::history::{Horizon, Moment, SettingsChange, Undo};
 use quorate_state::{Key, quote};
 
@@ -179,10 +179,7 @@ fn scan(call: Call, request: HistoryRequest) -> Outcome {
 async fn answer(call: Call, request: HistoryRequest) -> Result<Outcome, Refused> {
     let must_change = matches!(request, HistoryRequest::Undo(UndoRequest { is_dry_run: false, .. }));
     let asked = calls::history(request.into(), call.options()?.consistency);
-    let (outcome, freshness) = match call.ask_in(&call.parameters.first("dc"), asked).await {
-        Err(Refusal::NeedsNewerFormat(_)) => return Err(refuse(HistoryError::NotActive)),
-        answer => answer?,
-    };
+    let (outcome, freshness) = call.ask(asked).await?;
     let reply = outcome.map_err(refuse)?;
     let is_conflict = must_change && matches!(&reply, HistoryReply::Undo(report) if !report.is_done);
     // The reply may have to wait for a thread. One about a change that was made must not be refused.
@@ -202,9 +199,7 @@ fn refuse(error: HistoryError) -> Refused {
     let (status, text) = match error {
         HistoryError::NotActive => (
             StatusCode::NOT_IMPLEMENTED,
-            "the history begins when all servers answer, run Quorate 0.1.3 or later, and any upgrade is finalized; see \
-             quorate operator upgrade status"
-                .to_owned(),
+            "the history begins when the upgrade is finalized; see quorate operator upgrade status".to_owned(),
         ),
         HistoryError::Forgotten(Horizon { index, time_ms }) => {
             let time = Time::from_ms(time_ms);

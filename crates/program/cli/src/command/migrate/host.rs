@@ -112,7 +112,7 @@ pub(super) async fn run(goal: Program, flags: &HostFlags, agent: &dyn Agent) -> 
         return print(format!("{} already runs {goal:?}.", local.unit.name));
     }
     let plan = Plan::make(&local, &process, &before).await.map_err(failed)?;
-    let accepted = Accepted::Only(flags.losses.accept_loss.clone());
+    let accepted = Accepted(flags.losses.accept_loss.clone());
     print_block(format!("{}\n{}", plan.text(&local), text::findings(&plan.obstacles, &plan.losses, &accepted)))?;
     if !plan.obstacles.is_empty() || !plan.losses.iter().all(|loss| accepted.covers(loss)) {
         return Err(Failure::with_code("This run changed nothing.", exit::MIGRATION_FINDING));

@@ -10,13 +10,11 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_peer::DialProblem;
 use quorate_protocol::{Applicant, Body, BoxFuture, CaRequest, Caller, Grant, Refusal, Reply, Request, message};
-use quorate_state::{FORMAT_OF_JOINING_LATER, Format};
+use quorate_state::{FORMAT_BASELINE, FORMAT_OF_JOINING_LATER};
 use tokio::time::sleep;
 
 use super::{Credential, Enrolment, Failure, files, grant};
 
-/// The format in which an agent enrols: the first that can express it. It can't know yet what the servers read.
-const FORMAT_OF_CERTIFICATES: Format = 5;
 /// How long a silent address delays the next. An agent that replaces another must join before that is declared dead.
 const HEAD_START: Duration = Duration::from_secs(1);
 /// How long a server may be silent before the fallback asks it too. Consul takes our first byte for the start
@@ -124,7 +122,7 @@ impl Enrolment {
             self.trust_pinned(address).await?;
             return Ok(self.join_at(address, request, greeted).await?.and_then(grant));
         }
-        let encoded = message::encode_request(&self.request(request.clone(), caller), FORMAT_OF_CERTIFICATES);
+        let encoded = message::encode_request(&self.request(request.clone(), caller), FORMAT_BASELINE);
         let encoded = encoded.map_err(|error| error.to_string())?;
         let mut own = pin!(quorate_peer::enrol(&self.host, &self.tls, address, &encoded, greeted));
         let Some(registrar) = self.fallback.as_deref() else {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_ca::{Error, Key, KeyKind, Settings, primary, secondary, signing_certificate};
 use quorate_consensus::BoxFuture;
 use quorate_protocol::{Ask, Consistency, LocalKey, Query, Refusal, ServiceRoots, Wait, calls};
-use quorate_state::{FORMAT_OF_MESH, ServiceCa, Topic};
+use quorate_state::{ServiceCa, Topic};
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
@@ -27,10 +27,6 @@ type Unsigned = Option<(KeyKind, Key)>;
 impl Duty for ServiceIssuer {
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let began = Instant::now();
-            while self.store.published().format() < FORMAT_OF_MESH {
-                sleep((began.elapsed() / 8).clamp(Duration::from_millis(1), RETRY_MAX)).await;
-            }
             let settings = quorate_ca::ignored_settings(&self.initial, &self.current().config);
             if !settings.is_empty() {
                 warn!(?settings, "connect.ca_config is ignored once the CA exists; use quorate connect ca set-config");

@@ -15,7 +15,7 @@ use quorate_base::metrics::Registry;
 use quorate_ca::{Error, Settings, Signer, active_root, primary, signing_certificate, unknown_settings};
 use quorate_mesh::check_host_names;
 use quorate_protocol::{Refusal, Reply, ServiceCaReply, ServiceCaRequest};
-use quorate_state::{FORMAT_OF_MESH, Operation, Response, ServiceCa, ServiceCaConfig, Topic};
+use quorate_state::{Operation, Response, ServiceCa, ServiceCaConfig, Topic};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout_at};
 use tracing::{debug, info, warn};
@@ -113,9 +113,6 @@ impl ServiceIssuer {
             let mut watch = self.store.watch(&[Topic::ServiceCa])?;
             let deadline = Instant::now() + CREATION_WAIT;
             while is_expected(self.current()) && timeout_at(deadline, watch.changed()).await.is_ok() {}
-        }
-        if self.store.published().format() < FORMAT_OF_MESH {
-            return Err(Refusal::Other(format!("the services' CA needs format {FORMAT_OF_MESH}; upgrade all servers")));
         }
         Ok(self.current())
     }

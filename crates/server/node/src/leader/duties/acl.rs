@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_state::{
-    ANONYMOUS_SECRET, ANONYMOUS_TOKEN, AclEntry, AclId, AclOperation, FORMAT_OF_READ_ONLY_POLICY, Format,
-    MANAGEMENT_POLICY, Operation, Policy, READ_ONLY_POLICY, Response, State, Token, Topic, built_in_policy_name,
+    ANONYMOUS_SECRET, ANONYMOUS_TOKEN, AclEntry, AclId, AclOperation, MANAGEMENT_POLICY, Operation, Policy,
+    READ_ONLY_POLICY, Response, State, Token, Topic, built_in_policy_name,
 };
 use tokio::time::sleep;
 use tracing::{info, warn};
@@ -14,19 +14,12 @@ use uuid::Uuid;
 use super::{Leader, RETRY_DELAY, touched};
 use crate::acl::{AclConfig, is_far_ahead};
 
-/// The first format that can express ACL entries.
-const FORMAT_OF_ACLS: Format = 5;
-/// How often to look whether that format is active. In a new cluster it is within moments.
-const FORMAT_POLL: Duration = Duration::from_millis(20);
 /// The longest sleep until a token expires, in case a clock was changed meanwhile.
 const SLEEP_MAX: Duration = Duration::from_mins(1);
 
 /// See the module's description.
 pub(super) async fn run(leader: Leader) {
     let Some(config) = leader.acl.config() else { return };
-    while leader.store.published().format() < FORMAT_OF_ACLS {
-        sleep(FORMAT_POLL).await;
-    }
     // Once in each term, after each restore, and when this datacenter is removed from its federation.
     let mut set_up_for = None;
     loop {
@@ -89,19 +82,17 @@ fn built_in_policy(id: Uuid, description: &str, rules: String) -> AclOperation {
 }
 
 fn missing_read_only_policy(state: &State) -> Option<(&'static str, AclOperation)> {
-    (state.format() >= FORMAT_OF_READ_ONLY_POLICY && state.policy(READ_ONLY_POLICY).is_none()).then(|| {
+    state.policy(READ_ONLY_POLICY).is_none().then(|| {
         let description = "Builtin Policy that grants unlimited read-only access to all components";
         ("the global-read-only policy", built_in_policy(READ_ONLY_POLICY, description, quorate_acl::read_only_rules()))
     })
 }
 
-/// Creates the read-only policy when an upgrade ends, or this datacenter takes over from an older primary. Returns when
-/// to look again: no watch reports a new format.
+/// Creates the read-only policy if this datacenter has taken over from a primary without one. Returns when to look
+/// again.
 async fn keep_read_only_policy(leader: &Leader) -> Duration {
     let state = leader.store.snapshot();
-    let is_done = leader.acl.is_secondary()
-        || state.format() >= FORMAT_OF_READ_ONLY_POLICY
-            && create(leader, Vec::from_iter(missing_read_only_policy(&state))).await;
+    let is_done = leader.acl.is_secondary() || create(leader, Vec::from_iter(missing_read_only_policy(&state))).await;
     if is_done { SLEEP_MAX } else { RETRY_DELAY }
 }
 

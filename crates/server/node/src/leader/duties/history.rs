@@ -12,7 +12,8 @@ use super::{Leader, interval};
 const GRANULARITY: Duration = Duration::from_secs(30);
 
 pub(super) async fn run(leader: Leader) {
-    note_election(&leader).await;
+    let elected = Event::Elected { server: leader.local.name().to_owned(), term: leader.term };
+    propose(&leader, history::Operation::Note(elected)).await;
     let mut round = interval(GRANULARITY);
     loop {
         round.tick().await;
@@ -23,26 +24,9 @@ pub(super) async fn run(leader: Leader) {
     }
 }
 
-/// Follows the activation of a format, with which the history may have begun.
-pub(super) async fn begin(leader: &Leader) {
-    if leader.store.published().history().is_some_and(|history| !history.settings().keeps_values) {
-        warn!(
-            "this cluster may be an upgraded one, so old values are not kept and nothing can be undone; turn them on \
-             with quorate operator history set"
-        );
-    }
-    note_election(leader).await;
-}
-
-async fn note_election(leader: &Leader) {
-    let elected = Event::Elected { server: leader.local.name().to_owned(), term: leader.term };
-    propose(leader, history::Operation::Note(elected)).await;
-}
-
 async fn propose(leader: &Leader, operation: history::Operation) {
     let operation = Operation::History(operation.into());
-    let takes_it = |state: &quorate_state::State| state.history().is_some() && !state.is_fenced_against(&operation);
-    if takes_it(&leader.store.published())
+    if !leader.store.published().is_fenced_against(&operation)
         && let Err(error) = leader.propose(&operation).await
     {
         warn!(%error, "writing to the history failed");

@@ -1,12 +1,11 @@
 //! What only a leader does: a list of [`Duty`]s, the node's own and those that other crates add
 //! ([`Handle::start`](crate::Handle::start)).
 //!
-//! The duties start once the leader's state includes everything committed before, and stop when it is no longer leader.
-//! Whatever they propose is committed in the leader's own term or not at all. So a leader that was deposed but doesn't
+//! The duties start once the leader's state includes everything committed before and has the baseline format. They
+//! stop when it is no longer leader. Whatever they propose is committed in the leader's own term or not at all. So a leader that was deposed but doesn't
 //! know it yet can't interfere with the duties of the next one.
 
 mod acl;
-mod formats;
 mod history;
 mod load;
 mod members;
@@ -16,6 +15,7 @@ mod room;
 mod servers;
 mod sessions;
 mod tombstones;
+mod upgrade;
 mod voters;
 
 use std::sync::Arc;
@@ -125,7 +125,6 @@ fn own_duties() -> Vec<Arc<dyn Duty>> {
         OwnDuty { start: |leader| Box::pin(room::run(leader)), runs_on_standby: true },
         OwnDuty { start: |leader| Box::pin(restores::run(leader)), runs_on_standby: true },
         OwnDuty { start: |leader| Box::pin(acl::run(leader)), runs_on_standby: true },
-        OwnDuty { start: |leader| Box::pin(formats::run(leader)), runs_on_standby: true },
         OwnDuty { start: |leader| Box::pin(history::run(leader)), runs_on_standby: true },
         OwnDuty { start: |leader| Box::pin(load::run(leader)), runs_on_standby: true },
     ];
@@ -186,6 +185,7 @@ async fn lead(leader: &Leader, duties: &[Arc<dyn Duty>]) {
         warn!(%error, "the new leader's state is not confirmed yet; retrying");
         tokio::time::sleep(RETRY_DELAY).await;
     }
+    upgrade::activate_baseline(leader).await;
     leader.store.metrics.barriers.increment();
     leader.store.metrics.barrier_time.record_duration(elected.elapsed());
     leader.store.sessions.start();

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_consensus::{Member, MembershipChange as Change, NodeId};
-use quorate_protocol::{FORMAT_OF_ZONES, Placement, ServerHealth};
-use quorate_state::{Autopilot, FORMAT_FIRST, Format, Operation, SERVER_SERVICE, State};
+use quorate_protocol::{Placement, ServerHealth};
+use quorate_state::{Autopilot, Format, Operation, SERVER_SERVICE, State};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
@@ -45,10 +45,10 @@ pub(super) async fn run(leader: Leader) {
         let config = autopilot(&leader);
         let own = leader.local.id;
         let pool = pool_servers(&leader);
-        // While a format is being activated, nobody joins. A single server in the first format is about to do that.
+        // While a format is being activated, nobody joins.
         let joining = leader.server.joining.try_lock();
         let active = leader.store.published().format();
-        let may_join = joining.is_ok() && (active > FORMAT_FIRST || servers.len() > 1);
+        let may_join = joining.is_ok();
         let format = if may_join { active } else { Format::MAX };
         if may_join {
             report_too_old(&pool, format, &mut too_old);
@@ -56,7 +56,7 @@ pub(super) async fn run(leader: Leader) {
         let moved = leader.server.router.peers().map(|peers| peers.moved()).unwrap_or_default();
         if let Some(change) = update(&servers, moved).or_else(|| decide(&config, own, &servers, &pool, format)) {
             make(&leader, change).await;
-        } else if let Some(step) = next_vote(&config, &servers, active) {
+        } else if let Some(step) = next_vote(&config, &servers) {
             // The successor of a failed voter should not wait.
             if take(&leader, step).await && matches!(step, Step::Demote(_)) {
                 look.reset_after(NEXT_STEP);
@@ -152,8 +152,8 @@ impl History {
             if !std::mem::replace(&mut remembered.is_vote_reported, votes) && votes {
                 warn!(
                     server = health.name,
-                    "a read replica keeps its vote until all servers are upgraded, and the other voters are healthy \
-                     and at least three (or min_quorum)"
+                    "a read replica keeps its vote until the other voters are healthy and at least three \
+                     (or min_quorum)"
                 );
             }
         }
@@ -180,12 +180,7 @@ fn autopilot(leader: &Leader) -> Autopilot {
 
 /// Writes the configuration into the state of a new cluster, where operators can change it.
 async fn keep_config(leader: &Leader) {
-    /// The first format that can express it.
-    const SINCE: Format = 3;
-    let is_missing = {
-        let state = leader.store.published();
-        state.autopilot().is_none() && state.format() >= SINCE
-    };
+    let is_missing = leader.store.published().autopilot().is_none();
     if is_missing
         && let Err(error) = leader.propose(&Operation::SetAutopilot(leader.state.autopilot.clone(), Some(0))).await
     {
@@ -213,9 +208,9 @@ fn is_read_replica(server: &quorate_protocol::Server, pool: &[Server], state: &S
     member.map(|member| member.is_read_replica).or_else(registered)
 }
 
-/// A server's zone, from its node's metadata. There are none while a server of an older release may become the leader.
+/// A server's zone, from its node's metadata.
 fn zone(name: &str, config: &Autopilot, state: &State) -> Option<String> {
-    let tag = Some(&config.redundancy_zone_tag).filter(|tag| !tag.is_empty() && state.format() >= FORMAT_OF_ZONES)?;
+    let tag = Some(&config.redundancy_zone_tag).filter(|tag| !tag.is_empty())?;
     state.node(name)?.meta.get(tag).filter(|zone| !zone.is_empty()).cloned()
 }
 
@@ -384,8 +379,8 @@ fn has_replacement(voters: usize, servers: &[Observed], pool: &[Server]) -> bool
     voters.is_multiple_of(2) && members.all(|member| member.expected != voters)
 }
 
-/// The next change to who votes or leads. A leader of an older release would undo a demotion, so that has to wait.
-fn next_vote(config: &Autopilot, servers: &[Observed], format: Format) -> Option<Step> {
+/// The next change to who votes or leads.
+fn next_vote(config: &Autopilot, servers: &[Observed]) -> Option<Step> {
     let peer = |Observed { health, condition, .. }: &Observed| Peer {
         id: health.id,
         placement: health.placement.clone(),
@@ -393,8 +388,7 @@ fn next_vote(config: &Autopilot, servers: &[Observed], format: Format) -> Option
         votes: health.voter,
         leads: health.leader,
     };
-    let step = voters::next_step(&servers.iter().map(peer).collect::<Vec<_>>(), config.min_quorum);
-    step.filter(|step| format >= FORMAT_OF_ZONES || !matches!(step, Step::Demote(_)))
+    voters::next_step(&servers.iter().map(peer).collect::<Vec<_>>(), config.min_quorum)
 }
 
 /// Returns whether the step succeeded.
@@ -474,7 +468,7 @@ mod tests {
     fn next(servers: &[Observed], pool: &[u128]) -> Option<Change> {
         let pool: Vec<Server> = pool.iter().map(|number| in_pool(*number)).collect();
         let config = Autopilot::default();
-        decide(&config, id(1), servers, &pool, 3).or_else(|| match next_vote(&config, servers, FORMAT_OF_ZONES)? {
+        decide(&config, id(1), servers, &pool, 3).or_else(|| match next_vote(&config, servers)? {
             Step::Promote(id) => Some(Change::Promote(id)),
             other => panic!("{other:?} without zones or read replicas"),
         })
@@ -548,11 +542,10 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_demoted_during_an_upgrade() {
+    fn a_read_replica_that_votes_is_demoted() {
         let mut servers = [1, 2, 3, 4].map(known);
         servers[3].health.placement = Placement::ReadReplica;
-        assert_eq!(next_vote(&Autopilot::default(), &servers, FORMAT_OF_ZONES - 1), None);
-        assert_eq!(next_vote(&Autopilot::default(), &servers, FORMAT_OF_ZONES), Some(Step::Demote(id(4))));
+        assert_eq!(next_vote(&Autopilot::default(), &servers), Some(Step::Demote(id(4))));
     }
 
     #[test]

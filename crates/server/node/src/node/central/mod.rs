@@ -80,7 +80,7 @@ fn count(bytes: &mut usize, text: &str) -> Result<(), Refusal> {
 /// `None` if the caller may not read the destination, or the servers have no config entries.
 async fn defaults_of(reads: &mut Reads, destination: &str) -> Result<Option<Arc<str>>, Refusal> {
     match reads.json(ConfigQuery::ServiceDefaults(destination.to_owned())).await {
-        Err(refusal) if matches!(refusal, Refusal::Denied(_)) || refusal.is_without_mesh() => Ok(None),
+        Err(Refusal::Denied(_) | Refusal::ConnectDisabled) => Ok(None),
         defaults => defaults.map(Some),
     }
 }

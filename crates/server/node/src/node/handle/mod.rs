@@ -19,7 +19,7 @@ use quorate_protocol::{
     Ask, Body, Call, Caller, ClusterHealth, Permissions, ProposeError, Refusal, Request, Served, Server, Status,
     Upgrade, Waiting, calls,
 };
-use quorate_state::{FORMAT_OF_FEDERATION, FORMAT_OF_VIRTUAL_IPS, Operation, Response};
+use quorate_state::{Operation, Response};
 
 use crate::acl::Acl;
 use crate::acl::limits::RequestLimits;
@@ -109,17 +109,6 @@ impl Handle {
     /// Whether it is known without asking that there is no other datacenter of this name.
     pub fn lacks_datacenter(&self, name: &str) -> bool {
         self.0.datacenters.lacks(name)
-    }
-
-    /// Whether this datacenter's servers are known to be of a release without federation.
-    pub fn has_older_servers(&self) -> bool {
-        let route = self.0.role.router().route();
-        route.target().is_some() && route.format() < FORMAT_OF_FEDERATION
-    }
-
-    /// Whether all of this datacenter's servers know [borrowed tokens](quorate_protocol::Caller::borrowed).
-    pub fn may_borrow_tokens(&self) -> bool {
-        !self.uses_consul_servers() && self.0.role.router().format_on_demand() >= FORMAT_OF_VIRTUAL_IPS
     }
 
     /// Reserves a blocking-query slot for a request that waits on something other than the node's state.

@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use quorate_protocol::archive::{ArchiveError, ArchiveReader, Next, RECORD_BYTES, RESTORE_BYTES_MAX};
-use quorate_protocol::codec::{self, FORMAT_NEWEST, Format};
 use quorate_protocol::{Caller, Refusal, RestoreError, calls};
 use quorate_state::{AclEntry, Index, MigrationStep, Operation, Record, Response, RestoreStep};
 use tokio::time::Instant;
@@ -151,29 +150,6 @@ impl Reading {
             header.index = header.index.max(self.restored.index);
         }
     }
-
-    /// Leaves out what the active format can't express. A partly upgraded cluster should still be able to restore the
-    /// rest.
-    fn leave_out_since(&mut self, active: Format) {
-        /// The description reported to the client.
-        const TOO_NEW: &str = "entries that an older server of this cluster can't read";
-        if active >= FORMAT_NEWEST {
-            return;
-        }
-        let mut scratch = Vec::new();
-        let before = self.step.len();
-        self.step.retain_mut(|record| {
-            if let Record::Acl(entry) = record {
-                entry.fit_into(active);
-            }
-            scratch.clear();
-            codec::encode_record(record, active, &mut scratch).is_ok()
-        });
-        let left_out = (before - self.step.len()) as u64;
-        if left_out > 0 {
-            *self.restored.left_out.entry(TOO_NEW).or_default() += left_out;
-        }
-    }
 }
 
 impl Staged {
@@ -248,10 +224,6 @@ impl Staged {
 
     /// Takes a step with the records so far, which may be none.
     async fn take_step(&mut self) -> Result<(), RestoreError> {
-        // This datacenter's format says nothing about a different one. There, what is too new fails the restore.
-        if !self.handle.is_remote(&self.datacenter) {
-            self.reading.leave_out_since(self.handle.0.role.router().format_on_demand());
-        }
         if let Some((_, delays)) = &mut self.migration {
             self.reading.continue_after_log();
             delays.add_to(&mut self.reading.step);
@@ -359,16 +331,6 @@ mod tests {
         assert_eq!((unusable_count, first_unusable.len()), (30, NAMED_UNUSABLE_MAX));
         assert!(first_unusable[0].starts_with(r#"policy "p" can't be read"#), "{first_unusable:?}");
         assert!(first_unusable[1].contains(r#""q3" fails when it runs: Bad format"#), "{first_unusable:?}");
-    }
-
-    #[test]
-    fn while_a_cluster_is_upgraded_what_old_servers_cannot_read_is_left_out() {
-        let records = vec![Record::Tombstone("k".into(), 1), Record::Autopilot(Arc::default())];
-        let mut reading = Reading { step: records.clone(), ..Reading::default() };
-        reading.leave_out_since(FORMAT_NEWEST);
-        assert_eq!((&reading.step, reading.restored.left_out.len()), (&records, 0));
-        reading.leave_out_since(2);
-        assert_eq!((&reading.step[..], reading.restored.left_out.into_values().sum()), (&records[..1], 1));
     }
 
     #[test]

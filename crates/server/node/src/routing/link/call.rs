@@ -158,7 +158,7 @@ impl Link {
         deadline: Instant,
     ) -> Result<Result<Reply, Refusal>, CallError> {
         let host = &self.context.host;
-        let bytes = match message::encode_request_up_to(request, format) {
+        let bytes = match message::encode_request(request, format) {
             Ok(bytes) => bytes,
             Err(error) => return Ok(Err(error.into())),
         };

@@ -205,11 +205,6 @@ impl Link {
         self.heard.lock().or_abort()
     }
 
-    /// Whether all its servers can read a format.
-    pub(crate) fn knows(&self, format: Format) -> bool {
-        !self.servers.borrow().iter().any(|server| matches!(server, Remote::Own(_, known) if *known < format))
-    }
-
     /// Whether the datacenter's servers are of a different kind.
     pub fn is_adapted(&self) -> bool {
         self.servers.borrow().iter().any(Remote::is_adapted)
@@ -383,7 +378,7 @@ impl Link {
     async fn beat_own(&self, target: &Target, format: Format) -> Result<(Heartbeat, Duration), String> {
         let last = self.heartbeat().unwrap_or_default();
         let (request, reader) = calls::heartbeat(last.fingerprint()).to(&self.datacenter).split();
-        let request = message::encode_request_up_to(&request, format).map_err(|error| error.to_string())?;
+        let request = message::encode_request(&request, format).map_err(|error| error.to_string())?;
         let failed = |error| match error {
             CallError::TimedOut { .. } => format!("{}: no answer in time", target.address),
             CallError::Lost { reason, .. } => format!("{}: {reason}", target.address),

@@ -50,11 +50,6 @@ impl LeaderClock {
         }
         clock.now_ms(clocks)
     }
-
-    /// Whether this term has stamped the cluster's first command.
-    pub(crate) fn began_empty(&self, term: u64) -> bool {
-        self.0.lock().or_abort().as_ref().is_some_and(|clock| clock.term == term && clock.found_ms == Some(0))
-    }
 }
 
 /// The clock of one term.
@@ -63,8 +58,8 @@ struct TermClock {
     /// What this clock showed at `started`.
     started_ms: u64,
     started: Instant,
-    /// The state's clock before this term's first command, once `started_ms` takes it into account.
-    found_ms: Option<u64>,
+    /// Whether `started_ms` takes the state's clock into account.
+    has_seen_state: bool,
     /// The wall clock when it was last read, and when that was.
     wall_ms: u64,
     looked: Instant,
@@ -75,14 +70,14 @@ impl TermClock {
         let Clocks { monotonic, wall_ms, .. } = clocks;
         #[cfg(feature = "sabotage")]
         super::history::note_leadership(monotonic);
-        Self { term, started_ms: wall_ms, started: monotonic, found_ms: None, wall_ms, looked: monotonic }
+        Self { term, started_ms: wall_ms, started: monotonic, has_seen_state: false, wall_ms, looked: monotonic }
     }
 
     fn now_ms(&mut self, clocks: Clocks) -> Option<u64> {
         let state_ms = clocks.state_ms?;
-        if self.found_ms.is_none() {
+        if !self.has_seen_state {
             self.started_ms = self.started_ms.max(state_ms);
-            self.found_ms = Some(state_ms);
+            self.has_seen_state = true;
         }
         Some(after(self.started_ms, clocks.monotonic.saturating_duration_since(self.started)))
     }

@@ -6,7 +6,6 @@ use quorate_state::{
 };
 
 use crate::Reply;
-use crate::message::{decode_reply, encode_reply};
 
 fn entries() -> [(&'static str, AclEntry); 2] {
     let token = Token { name: "deploy".into(), ..Token::default() };
@@ -35,15 +34,4 @@ pub(crate) fn records() -> Vec<(&'static str, Record)> {
 
 pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
     entries().map(|(name, entry)| (name, Reply::Acl(Some(entry)))).into()
-}
-
-#[test]
-fn an_older_node_gets_entries_without_their_labels() {
-    for (name, mut entry) in entries() {
-        let bytes = encode_reply(&Ok(Reply::Acl(Some(entry.clone()))), 9);
-        let Ok(Ok(Reply::Acl(Some(read)))) = decode_reply(&bytes) else { panic!("{name} was not sent") };
-        assert_ne!(read, entry);
-        entry.fit_into(9);
-        assert_eq!(read, entry);
-    }
 }

@@ -3,7 +3,6 @@
 /// A struct whose fields are encoded in the order given. A field that was added later says in which format, and its
 /// value in older ones: `name since 2 else String::new()`.
 ///
-/// A `label` is an added text that nothing depends on. A reply to an older node leaves it out instead of failing.
 /// A `hint` is an added field that older formats always leave out. It is read as its default there.
 ///
 /// `Name(_)` is a struct with one unnamed field.
@@ -21,16 +20,12 @@ macro_rules! wire_struct {
     };
     (
         $type:ident { $($field:ident $(since $since:literal else $absent:expr)?),+ $(,)? }
-        $(label $label:ident since $added:literal)?
         $(hint $hint:ident since $hinted:literal)*
     ) => {
         impl Wire for $type {
             fn put(&self, out: &mut Writer<'_>) {
-                let Self { $($field,)+ $($label,)? $($hint,)* } = self;
+                let Self { $($field,)+ $($hint,)* } = self;
                 $(wire_field!(put $field out $(since $since else $absent)?);)+
-                $(if out.knows($added) || !out.is_reply {
-                    wire_field!(put $label out since $added else "");
-                })?
                 $(if out.knows($hinted) {
                     $hint.put(out);
                 })*
@@ -38,9 +33,8 @@ macro_rules! wire_struct {
 
             fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
                 $(let $field = wire_field!(take from $(since $since else $absent)?);)+
-                $(let $label = wire_field!(take from since $added else String::new());)?
                 $(let $hint = wire_field!(take from since $hinted else Default::default());)*
-                Ok(Self { $($field,)+ $($label,)? $($hint,)* })
+                Ok(Self { $($field,)+ $($hint,)* })
             }
         }
     };

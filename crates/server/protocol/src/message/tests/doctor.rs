@@ -8,9 +8,7 @@ use quorate_doctor::{
 };
 use uuid::Uuid;
 
-use crate::codec::wire::NeedsNewerFormat;
-use crate::message::encode_request_up_to;
-use crate::{Body, DoctorReply, DoctorRequest, Reply, Request};
+use crate::{Body, DoctorReply, DoctorRequest, Reply};
 
 pub(super) fn requests() -> Vec<(String, Body)> {
     let all = [
@@ -119,17 +117,4 @@ fn report(condition: Condition, tokenless: Tokenless) -> DoctorReply {
         }
         .into(),
     )
-}
-
-#[test]
-fn only_the_requests_of_the_doctor_are_sent_in_format_14() {
-    let format = |body, newest| encode_request_up_to(&Request::local(body), newest).map(|bytes| bytes[1]);
-    assert_eq!(format(Body::Servers, 14), Ok(12));
-    for (name, body) in super::feed::requests() {
-        assert_eq!(format(body, 14), Ok(13), "{name}");
-    }
-    for (name, body) in requests() {
-        assert_eq!(format(body.clone(), 14), Ok(14), "{name}");
-        assert_eq!(format(body, 13), Err(NeedsNewerFormat { needed: 14, format: 13 }.into()), "{name}");
-    }
 }

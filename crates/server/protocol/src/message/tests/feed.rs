@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::values::answered;
-use crate::codec::wire::{Malformed, NeedsNewerFormat};
+use crate::codec::FORMAT_BASELINE;
+use crate::codec::wire::Malformed;
 use crate::feed::{Batch, Cursor, Patch, RowId, Subscription};
-use crate::message::{decode_reply, decode_request, encode_reply, encode_request, encode_request_up_to};
+use crate::message::{decode_reply, decode_request, encode_reply, encode_request};
 use crate::{Answer, Ask, Body, Consistency, HealthQuery, Indexed, Instance, Query, Reply, Request, Wait};
 
 /// The tag of a subscription, and of a batch.
@@ -58,16 +59,8 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
 }
 
 #[test]
-fn only_subscriptions_are_sent_in_format_13() {
-    let format = |body, newest| encode_request_up_to(&Request::local(body), newest).map(|bytes| bytes[1]);
-    assert_eq!(format(Body::Servers, 13), Ok(12));
-    assert_eq!(format(ask(None), 13), Ok(13));
-    assert_eq!(format(ask(None), 12), Err(NeedsNewerFormat { needed: 13, format: 12 }.into()));
-}
-
-#[test]
 fn nested_subscriptions_are_refused() {
-    let bytes = encode_request(&Request::local(ask(None)), 13).unwrap();
+    let bytes = encode_request(&Request::local(ask(None)), FORMAT_BASELINE).unwrap();
     let query = bytes.windows(2).position(|pair| pair == [CHANGES, 3]).expect("a subscription to three lists");
     // Deep enough to overflow the stack of a reader that checks only afterwards.
     let outer = [CHANGES, 1].repeat(100_000);
@@ -78,12 +71,12 @@ fn nested_subscriptions_are_refused() {
 #[test]
 fn nested_batches_are_refused() {
     let nested = answered(snapshot(snapshot(Answer::Keys(Vec::new()))));
-    assert_eq!(decode_reply(&encode_reply(&Ok(nested), 13)).err(), Some(Malformed::Tag(CHANGES)));
+    assert_eq!(decode_reply(&encode_reply(&Ok(nested), FORMAT_BASELINE)).err(), Some(Malformed::Tag(CHANGES)));
 }
 
 #[test]
 fn lists_that_overlap_are_refused() {
-    let mut bytes = encode_request(&Request::local(ask(None)), 13).unwrap().to_vec();
+    let mut bytes = encode_request(&Request::local(ask(None)), FORMAT_BASELINE).unwrap().to_vec();
     let prefix = bytes.windows(2).position(|pair| pair == b"b/").expect("the second prefix");
     bytes[prefix] = b'a';
     assert_eq!(decode_request(&bytes), Err(Malformed::Subscription));

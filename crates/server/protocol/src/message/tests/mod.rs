@@ -1,6 +1,7 @@
-//! What messages promise: every request and reply is read back, damage is refused, and version 1 never changes.
-//! `v1.txt` was written by its own encoder, one message per line, and never changes: while a cluster is upgraded,
-//! servers of two releases talk to each other.
+//! What messages promise: every request and reply is read back, damage is refused, and released bytes never change.
+//!
+//! `v1-baseline17.txt` has every message of the baseline, and `v1-formatN.txt` what format N added. Before the baseline,
+//! only the requests of those files and of `v1.txt` are still read.
 
 mod added;
 mod doctor;
@@ -10,7 +11,8 @@ mod inspect;
 mod onsets;
 mod values;
 
-use std::path::Path;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
 
 use quorate_state::{Operation, Registration, Service};
 use quorate_transcript::frozen;
@@ -18,131 +20,120 @@ use quorate_transcript::frozen;
 use super::*;
 use crate::codec::FORMAT_FIRST;
 use crate::codec::tests::fixture;
-use crate::{Ask, Body, Denial, Event, EventList, Proposal, RateLimited, calls};
+use crate::{Body, Denial, Event, EventList, Proposal, RateLimited, calls};
 use values::{replies, requests};
 
-const FIXTURES: &str = include_str!("v1.txt");
-
-/// The encoded messages of version 1.
-fn messages() -> impl Iterator<Item = (&'static str, String, Bytes)> {
-    let request = |request: Request| encode_request(&request, FORMAT_FIRST).expect("format 1 can express it");
-    let requests = requests().into_iter().map(move |(name, value)| ("request", name, request(value)));
-    requests.chain(replies().into_iter().map(|(name, value)| ("reply", name, encode_reply(&value, FORMAT_FIRST))))
+fn read_fixtures(name: &str) -> String {
+    std::fs::read_to_string(path_of(name)).expect("the fixtures are there")
 }
 
-#[test]
-fn messages_of_version_1_are_written_as_before() {
-    let mut count = 0;
-    for (kind, name, bytes) in messages() {
-        assert_eq!(bytes[..], fixture(FIXTURES, kind, &name), "{kind} {name}");
-        count += 1;
-    }
-    assert_eq!(count, FIXTURES.lines().filter(|line| !line.starts_with('#')).count(), "every fixture is used");
+fn path_of(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("src/message/tests").join(name)
 }
 
-#[test]
-fn an_older_server_never_takes_a_borrowed_token_for_an_ordinary_one() {
-    let request = Request::by(crate::Caller::with_token("s").borrowed(), Body::Counts);
-    assert_eq!(decode_request(&encode_request(&request, 15).unwrap()), Ok((request.clone(), 15)));
-    assert!(matches!(encode_request(&request, 14), Err(Unsendable::NeedsNewerFormat(_))));
-}
-
-#[test]
-fn requests_of_version_1_are_read_as_before() {
-    for (name, request) in requests() {
-        let bytes = fixture(FIXTURES, "request", &name);
-        assert_eq!(decode_request(&bytes), Ok((request, FORMAT_FIRST)), "{name}");
+fn requests_of(format: Format) -> Vec<(String, Request)> {
+    match format {
+        FORMAT_FIRST => requests(),
+        2 => Vec::new(),
+        _ => added::requests(format),
     }
 }
 
-#[test]
-fn replies_of_version_1_are_read_as_before() {
-    for (name, reply) in replies() {
-        let bytes = fixture(FIXTURES, "reply", &name);
-        let read = decode_reply(&bytes).expect("a reply");
-        // Replies can't be compared, because one may contain an archive. Their debug output shows everything else.
-        assert_eq!(format!("{read:?}"), format!("{reply:?}"), "{name}");
+fn replies_of(format: Format) -> Vec<(String, Result<Reply, Refusal>)> {
+    match format {
+        FORMAT_FIRST => replies(),
+        2 => Vec::new(),
+        _ => added::replies(format).into_iter().map(|(name, reply)| (name.to_owned(), Ok(reply))).collect(),
     }
 }
 
-/// What later formats added, each in a file of its own: the first has only what format 1 can express.
-#[test]
-fn messages_with_values_of_later_formats_are_read_and_written_as_before() {
-    (3..=FORMAT_NEWEST).for_each(check_additions);
-}
-
-fn check_additions(format: Format) {
-    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-    let mut text = String::new();
-    for (name, request) in added::requests(format) {
+/// Encodes the messages that some formats have added in the last of them, and checks that each is read back.
+fn messages(formats: RangeInclusive<Format>) -> Vec<(&'static str, String, Bytes)> {
+    let format = *formats.end();
+    let requests = formats.clone().flat_map(requests_of).map(|(name, request)| {
         let bytes = encode_request(&request, format).expect("the format can express it");
-        text += &format!("request {name} {}\n", hex(&bytes));
         assert_eq!(decode_request(&bytes), Ok((request, format)), "{name}");
-    }
-    for (name, reply) in added::replies(format) {
-        let bytes = encode_reply(&Ok(reply), format);
-        text += &format!("reply {name} {}\n", hex(&bytes));
-        let read = decode_reply(&bytes).expect("a reply").expect("no refusal");
-        assert_eq!(hex(&encode_reply(&Ok(read), format)), hex(&bytes), "{name}");
-    }
-    let name = format!("src/message/tests/v1-format{format}.txt");
-    frozen(&Path::new(env!("CARGO_MANIFEST_DIR")).join(name), text.as_bytes());
+        ("request", name, bytes)
+    });
+    let replies = formats.flat_map(replies_of).map(|(name, reply)| {
+        let bytes = encode_reply(&reply, format);
+        // Replies can't be compared, because one may contain an archive. Their debug output shows everything else.
+        assert_eq!(format!("{:?}", decode_reply(&bytes).expect("a reply")), format!("{reply:?}"), "{name}");
+        ("reply", name, bytes)
+    });
+    requests.chain(replies).collect()
+}
+
+fn check_frozen(file: &str, formats: RangeInclusive<Format>) {
+    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+    let lines = messages(formats).into_iter().map(|(kind, name, bytes)| format!("{kind} {name} {}\n", hex(&bytes)));
+    frozen(&path_of(file), lines.collect::<String>().as_bytes());
 }
 
 #[test]
-fn a_request_about_databases_is_read_and_written_as_before_and_needs_format_8() {
-    const FROZEN: &[u8] = b"\x01\x08\0\0\0\0\x17\x03\x05asked";
+fn messages_are_read_and_written_as_before() {
+    check_frozen(&format!("v1-baseline{FORMAT_BASELINE}.txt"), FORMAT_FIRST..=FORMAT_BASELINE);
+    for format in FORMAT_BASELINE..=FORMAT_NEWEST {
+        check_frozen(&format!("v1-format{format}.txt"), format..=format);
+    }
+}
+
+#[test]
+fn a_request_in_an_older_format_is_read_and_answered_in_the_baseline() {
+    for format in FORMAT_FIRST..FORMAT_BASELINE {
+        for (name, request) in requests_of(format) {
+            let file = if format == FORMAT_FIRST { "v1.txt".to_owned() } else { format!("v1-format{format}.txt") };
+            let bytes = fixture(&read_fixtures(&file), "request", &name);
+            assert_eq!(decode_request(&bytes), Ok((request, FORMAT_BASELINE)), "{name}");
+        }
+    }
+}
+
+/// That is how release 0.1.3 refuses a request that it can't read.
+#[test]
+fn a_refusal_in_the_first_format_is_read() {
+    let bytes = fixture(&read_fixtures("v1.txt"), "reply", "refusal-other");
+    assert_eq!(decode_reply(&bytes).unwrap().unwrap_err().to_string(), "words");
+}
+
+#[test]
+fn a_borrowed_token_is_not_taken_for_an_ordinary_one() {
+    let request = Request::by(crate::Caller::with_token("s").borrowed(), Body::Counts);
+    let bytes = encode_request(&request, FORMAT_BASELINE).unwrap();
+    assert_eq!(decode_request(&bytes), Ok((request, FORMAT_BASELINE)));
+}
+
+#[test]
+fn a_request_about_databases_is_read_and_written_as_before() {
+    const FROZEN: &[u8] = b"\x01\x11\0\0\0\0\x17\x03\x05asked";
     let request = Request::local(Body::Failover(crate::Access::Write, "asked".into()));
-    assert_eq!(encode_request(&request, 8), Ok(FROZEN.into()));
-    assert_eq!(encode_request(&request, 7), Err(NeedsNewerFormat { needed: 8, format: 7 }.into()));
-    assert_eq!(decode_request(FROZEN), Ok((request, 8)));
+    assert_eq!(encode_request(&request, 17), Ok(FROZEN.into()));
+    assert_eq!(decode_request(FROZEN), Ok((request, 17)));
 }
 
 #[test]
-fn prepared_queries_are_not_sent_to_older_servers_and_their_tokens_are_not_printed() {
-    for (name, request) in added::requests(4) {
-        assert_eq!(encode_request(&request, 3), Err(NeedsNewerFormat { needed: 4, format: 3 }.into()), "{name}");
+fn a_dry_run_is_not_sent_to_the_previous_release() {
+    let (_, request) = added::requests(18).remove(0);
+    assert_eq!(encode_request(&request, 17), Err(NeedsNewerFormat { needed: 18, format: 17 }.into()));
+}
+
+#[test]
+fn no_request_about_prepared_queries_or_acls_prints_a_secret() {
+    for (name, request) in (4..=5).flat_map(added::requests) {
         assert!(!format!("{request:?}").contains("sesame"), "{name}");
     }
-}
-
-#[test]
-fn an_older_server_can_read_whatever_it_is_sent_instead_of_a_newer_reply() {
-    for (name, reply) in added::replies(5) {
-        assert!(decode_reply(&encode_reply(&Ok(reply), 4)).is_ok(), "{name}");
-    }
-}
-
-#[test]
-fn no_request_about_acls_prints_a_secret() {
-    for (name, request) in added::requests(5) {
-        assert!(!format!("{request:?}").contains("sesame"), "{name}");
-    }
-}
-
-#[test]
-fn an_older_server_gets_a_query_without_the_wish_for_an_order() {
-    let (_, request) = added::requests(3).remove(0);
-    let Body::Ask(ask) = &request.body else { panic!("a query") };
-    assert!(ask.near.is_some());
-    let bytes = encode_request(&request, 2).expect("format 2 can express the rest");
-    let (read, _) = decode_request(&bytes).expect("a request");
-    assert_eq!(read.body, Body::Ask(Ask { near: None, ..ask.clone() }));
 }
 
 #[test]
 fn values_are_read_back_in_every_format() {
-    for format in FORMAT_FIRST..=FORMAT_NEWEST {
-        for (name, request) in requests() {
-            let bytes = encode_request(&request, format).expect("format 1 can express it");
-            assert_eq!(decode_request(&bytes), Ok((request, format)), "{name}");
-        }
+    for format in FORMAT_BASELINE..=FORMAT_NEWEST {
+        assert!(!messages(FORMAT_FIRST..=format).is_empty());
     }
 }
 
 #[test]
 fn a_message_cut_anywhere_or_too_long_is_refused() {
-    for (kind, name, bytes) in messages() {
+    for (kind, name, bytes) in messages(FORMAT_FIRST..=FORMAT_NEWEST) {
         let is_refused = |bytes: &[u8]| match kind {
             "request" => decode_request(bytes).is_err(),
             _ => decode_reply(bytes).is_err(),
@@ -156,7 +147,7 @@ fn a_message_cut_anywhere_or_too_long_is_refused() {
 
 #[test]
 fn an_unknown_version_or_format_is_refused() {
-    let (_, _, bytes) = messages().next().expect("there are messages");
+    let (_, _, bytes) = messages(FORMAT_FIRST..=FORMAT_BASELINE).remove(0);
     let with = |place: usize, value| {
         let mut bytes = bytes.to_vec();
         bytes[place] = value;
@@ -170,9 +161,9 @@ fn an_unknown_version_or_format_is_refused() {
 fn a_message_over_the_limit_is_not_sent() {
     let event = Event { payload: vec![0; MESSAGE_BYTES_MAX], ..Event::default() };
     let fire = Request::local(Body::Fire(event.clone()));
-    assert!(matches!(encode_request(&fire, FORMAT_FIRST), Err(Unsendable::TooLong { .. })));
+    assert!(matches!(encode_request(&fire, FORMAT_BASELINE), Err(Unsendable::TooLong { .. })));
     let reply = Ok(Reply::Events(EventList { index: 1, events: vec![event], is_filtered: false }));
-    let Ok(Err(Refusal::Unsendable(reason))) = decode_reply(&encode_reply(&reply, FORMAT_FIRST)) else {
+    let Ok(Err(Refusal::Unsendable(reason))) = decode_reply(&encode_reply(&reply, FORMAT_BASELINE)) else {
         panic!("a reply that is too long becomes an error")
     };
     assert!(reason.contains("the limit is 67108864"), "{reason}");
@@ -184,7 +175,7 @@ fn a_short_request_cannot_take_more_memory_than_a_long_one() {
         let service = Some(Service { tags: vec![String::new(); count].into(), ..Service::default() });
         let operation = Operation::Register(Registration { service, ..Registration::default() }.into());
         let request = Request::local(Body::Propose(Proposal { operation, term: None }));
-        decode_request(&encode_request(&request, FORMAT_FIRST).unwrap()).map(drop)
+        decode_request(&encode_request(&request, FORMAT_BASELINE).unwrap()).map(drop)
     };
     assert_eq!(with_tags(100_000), Ok(()));
     assert_eq!(with_tags(MESSAGE_BYTES_MAX / size_of::<String>() + 1), Err(Malformed::Bloated));

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use quorate_acl::Authorizer;
 use quorate_mesh::parts;
 use quorate_state::{
-    Changes, Check, CheckStatus, Command, Deregistration, FORMAT_OF_MESH, Node, Operation, Registration, Response,
-    RestoreStep, Service, State,
+    Changes, Check, CheckStatus, Command, Deregistration, Node, Operation, Registration, Response, RestoreStep,
+    Service, State, upgrade,
 };
 use uuid::Uuid;
 
@@ -109,7 +109,7 @@ fn history(dice: &mut Dice) -> Vec<State> {
     let mut states = vec![state.clone()];
     for step in 0..200 {
         match step {
-            20 => _ = apply(&mut state, Operation::ActivateFormat(FORMAT_OF_MESH)),
+            20 => _ = apply(&mut state, Operation::ActivateFormat(upgrade::MESH)),
             120 => restore(&mut state, &states[dice.below(states.len())]),
             _ => _ = apply(&mut state, dice.operation()),
         }
@@ -155,7 +155,7 @@ fn an_update_evaluates_only_what_has_changed() {
         }))
     };
     let mut state = State::new();
-    apply(&mut state, Operation::ActivateFormat(FORMAT_OF_MESH));
+    apply(&mut state, Operation::ActivateFormat(upgrade::MESH));
     for number in 0..20 {
         apply(&mut state, register(number));
     }

@@ -4,7 +4,7 @@ use std::sync::{Arc, LazyLock};
 
 use quorate_protocol::feed::Patch;
 use quorate_protocol::{Answer, Caller, Evaluator, Indexed, Permissions};
-use quorate_state::{FORMAT_OF_MESH, Header, Node, Record, Service, State};
+use quorate_state::{Header, Node, Record, Service, State, upgrade};
 
 use super::SITE;
 
@@ -13,7 +13,7 @@ const BALLAST: usize = 64;
 
 static WITHOUT_THE_SERVICE: LazyLock<State> = LazyLock::new(|| {
     let mut builder = State::from_records();
-    builder.push(Record::Header(Header { format: FORMAT_OF_MESH, ..Header::default() }));
+    builder.push(Record::Header(Header { format: upgrade::MESH, ..Header::default() }));
     builder.push(Record::Node(Arc::new(Node { name: "ballast".into(), ..Node::default() })));
     for id in (0..BALLAST).map(|number| number.to_string()) {
         let service = Service { node: "ballast".into(), name: "ballast".into(), id, ..Service::default() };

@@ -9,7 +9,7 @@ use std::cell::Cell;
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
 use quorate_protocol::Site;
-use quorate_state::{CatalogVerb, FORMAT_FIRST, FORMAT_OF_MESH, Format, Node, Operation, TxnOperation};
+use quorate_state::{CatalogVerb, FORMAT_FIRST, Format, Node, Operation, TxnOperation, upgrade};
 
 use self::history::{Cluster, Step};
 use self::subscriber::{Sent, Subscriber};
@@ -32,7 +32,7 @@ fn play(format: Format, rules: usize, steps: Vec<(Step, u8)>) -> Vec<Sent> {
 
 #[test]
 fn copies_that_follow_the_feed_equal_a_fresh_evaluation() {
-    let format = prop_oneof![9 => Just(FORMAT_OF_MESH), 1 => Just(FORMAT_FIRST)];
+    let format = prop_oneof![9 => Just(upgrade::MESH), 1 => Just(FORMAT_FIRST)];
     let steps = prop::collection::vec((history::step(), any::<u8>()), 1..super::COMMANDS_MAX);
     let deltas = Cell::new(0);
     let snapshots = Cell::new(0);
@@ -62,6 +62,6 @@ fn instances_are_removed_if_one_transaction_deletes_recreates_and_changes_their_
         step(CatalogVerb::Set, "10.0.0.2"),
         step(CatalogVerb::Set, "10.0.0.3"),
     ];
-    let sent = play(FORMAT_OF_MESH, 1, vec![(Step::Apply(0, Box::new(Operation::Txn(txn))), 0)]);
+    let sent = play(upgrade::MESH, 1, vec![(Step::Apply(0, Box::new(Operation::Txn(txn))), 0)]);
     assert!(matches!(sent[1], Sent::Delta));
 }

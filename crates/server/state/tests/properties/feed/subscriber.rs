@@ -2,7 +2,7 @@
 
 use quorate_protocol::feed::{Batch, Cursor, Patch, Subscription};
 use quorate_protocol::{Answer, Evaluator, FilterText, HealthQuery, Indexed, NodeMeta, Query, Tags};
-use quorate_state::FORMAT_OF_MESH;
+use quorate_state::upgrade;
 
 use super::SITE;
 use super::history::Cluster;
@@ -97,7 +97,7 @@ impl Subscriber {
 
     fn may_need_snapshot(&self, now: &Cluster) -> bool {
         let is_mesh = |list: &Query| matches!(list, Query::MeshHealth(_) | Query::MeshInstances { .. });
-        let lacks_journal = self.seen.state.format() < FORMAT_OF_MESH && self.subscription.lists().iter().any(is_mesh);
+        let lacks_journal = self.seen.state.format() < upgrade::MESH && self.subscription.lists().iter().any(is_mesh);
         self.cursor.is_none() || self.seen.gaps < now.gaps || lacks_journal
     }
 }

@@ -35,7 +35,7 @@ pub(super) async fn topology(context: &Context, arguments: &Value<'_>) -> Outcom
     let answered = links(context, field(arguments, "ServiceName")).await?;
     match context.without_wait().ask(Query::ServiceRoots).await {
         Ok(_) => return Err(Refusal::Other("Quorate does not serve the topology of services".to_owned())),
-        Err(refusal) if refusal.is_without_mesh() => {}
+        Err(Refusal::ConnectDisabled) => {}
         Err(refusal) => return Err(refusal),
     }
     context

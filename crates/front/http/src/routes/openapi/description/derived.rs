@@ -39,7 +39,7 @@ const WORDS: &[(&str, &str, &[&str])] = &[
     ("TxnKv", "Verb", KEY_VERBS),
     ("TxnNode", "Verb", CATALOG_VERBS),
     ("TxnService", "Verb", CATALOG_VERBS),
-    ("Upgrade", "State", &["complete", "mixed", "activating", "pending"]),
+    ("Upgrade", "State", &["complete", "mixed", "pending"]),
 ];
 
 /// The fields that a request must have. Decoding fills in all fields, and the handlers then refuse empty ones.

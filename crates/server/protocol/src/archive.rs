@@ -1,16 +1,13 @@
 //! The whole state as one file, for `snapshot save` and `restore`.
 //!
 //! Archives are written in Consul's format (`quorate_archive`). Those in Quorate's earlier format can still be read:
-//! see [`native`].
-
-mod legacy;
-mod native;
+//! see `upgrade::archive`.
 
 use quorate_state::Record;
 
 pub use quorate_archive::{ArchiveError, Kind, Meta, Next};
 
-use self::native::NativeReader;
+use crate::upgrade::archive::{KIND, NativeReader};
 
 /// The most memory that the entries of a restored archive may take, in bytes. They are held in addition to the old
 /// state until the restore is complete. This is far more than a server should hold: past a few hundred MB, snapshots
@@ -42,7 +39,7 @@ impl Default for Reader {
 impl ArchiveReader {
     /// Adds the next bytes of the archive.
     pub fn feed(&mut self, bytes: &[u8]) {
-        if !self.has_begun && bytes.first() == native::KIND.file.magic.first() {
+        if !self.has_begun && bytes.first() == KIND.file.magic.first() {
             self.reader = Reader::Native(Box::default());
         }
         self.has_begun |= !bytes.is_empty();

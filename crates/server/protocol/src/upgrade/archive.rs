@@ -2,7 +2,7 @@
 //!
 //! A stream of frames (`base::framing::stream`) that begins with `QUORATE\n`. Its version is the format of the records,
 //! which `codec` describes. The fields of its head are the index (u64), the time in ms (u64) and the writer's version
-//! as text. The first release framed the same content differently: see [`legacy`](super::legacy).
+//! as text. The first release framed the same content differently: see [`first_framing`](super::first_framing).
 
 use quorate_archive::{ArchiveError, Kind, Meta, Next};
 use quorate_base::framing::Broken;
@@ -10,11 +10,11 @@ use quorate_base::framing::head::{BadHead, FileKind};
 use quorate_base::framing::stream::{Part, StreamKind, StreamReader, Unreadable};
 use quorate_state::{AclEntry, FORMAT_FIRST, Header, Record};
 
-use super::legacy::LegacyReader;
+use super::first_framing::LegacyReader;
 use crate::codec::{self, FORMAT_NEWEST, Format};
 
 /// The files of these archives.
-pub(super) const KIND: StreamKind = StreamKind {
+pub(crate) const KIND: StreamKind = StreamKind {
     file: FileKind { magic: *b"QUORATE\n", newest_version: FORMAT_NEWEST as u32, fields_bytes_max: HEADER_BYTES_MAX },
     record_bytes_max: RECORD_BYTES_MAX,
 };
@@ -24,7 +24,7 @@ const HEADER_BYTES_MAX: usize = 4096;
 const RECORD_BYTES_MAX: usize = 64 << 20;
 
 /// Reads such an archive as it arrives.
-pub(super) struct NativeReader {
+pub(crate) struct NativeReader {
     stream: Stream,
     /// From the head, which comes before all records.
     format: Format,
@@ -38,16 +38,16 @@ impl Default for NativeReader {
 }
 
 impl NativeReader {
-    pub(super) fn feed(&mut self, bytes: &[u8]) {
+    pub(crate) fn feed(&mut self, bytes: &[u8]) {
         self.stream.feed(bytes);
     }
 
-    pub(super) fn end_input(&mut self) {
+    pub(crate) fn end_input(&mut self) {
         self.has_input_ended = true;
     }
 
     /// Continues reading, like [`ArchiveReader::next`](super::ArchiveReader::next).
-    pub(super) fn next(&mut self, records: &mut Vec<Record>) -> Result<Next, ArchiveError> {
+    pub(crate) fn next(&mut self, records: &mut Vec<Record>) -> Result<Next, ArchiveError> {
         loop {
             match self.stream.next_part().map_err(archive_error)? {
                 Some(Part::Head { version, fields }) => {
