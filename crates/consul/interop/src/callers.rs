@@ -13,7 +13,7 @@ use crate::wan::MAY_GO_BACK;
 
 /// The standing of a caller that speaks Consul's protocol, or why it has none.
 pub fn admit(node: &Handle, address: IpAddr) -> Result<Asker, Refusal> {
-    identify(node, address).map(|(asker, _)| asker).map_err(Refusal::Other)
+    identify(node, address).map(|(asker, _)| asker).map_err(Refusal::Rejected)
 }
 
 /// The release of such a caller; zeros if that is not known.

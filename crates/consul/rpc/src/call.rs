@@ -177,7 +177,7 @@ impl Call {
             return work(returned);
         }
         // The call was carried out, so this must not be a refusal that is retried.
-        let stopped = || Refusal::Other("this agent stopped before it could read the server's answer".to_owned());
+        let stopped = || Refusal::Failed("this agent stopped before it could read the server's answer".to_owned());
         let work: Box<dyn FnOnce() -> _ + Send> = Box::new(|| work(returned));
         let permit = self.attempt.endpoint.decoders.wait().await;
         self.host().offload(permit.during(work)).await.ok_or_else(stopped)?

@@ -246,7 +246,7 @@ impl From<Failure> for Error {
             Failure::Full => Self::Refused(Refusal::LinkBusy(format!(
                 "{calls_max} calls to Consul's server are already in progress, which is the limit"
             ))),
-            Failure::TooLong => Self::Refused(Refusal::Other(format!(
+            Failure::TooLong => Self::Refused(Refusal::Failed(format!(
                 "the answer of Consul's server is too long; the limit is {answer_bytes_max} bytes for one answer, and \
                  {buffered_bytes_max} for all that arrive at the same time"
             ))),

@@ -7,7 +7,7 @@ use std::fmt::Display;
 
 use quorate_base::msgpack::Malformed;
 use quorate_consul_interop::SendError;
-use quorate_protocol::{Denial, ReadError, Refusal};
+use quorate_protocol::{Denial, RateLimited, ReadError, Refusal};
 
 /// What each server that forwarded a call puts before its error.
 const FORWARDED: &str = "rpc error making call: ";
@@ -83,7 +83,7 @@ impl Error {
     }
 
     pub(crate) fn malformed(what: impl Display) -> Self {
-        Refusal::Other(format!("Consul's server sent an invalid answer: {what}")).into()
+        Refusal::Failed(format!("Consul's server sent an invalid answer: {what}")).into()
     }
 
     /// Whether it is an error of the server that contains these words.
@@ -127,10 +127,10 @@ impl Error {
             Self::Broken(reason) => SendError::Lost(reason),
             // Its status would invite the client to try again.
             Self::Refused(Refusal::NoRoom(_)) if may_have_written => {
-                Refusal::Other("the write may have taken place, but there is no room for its answer".to_owned()).into()
+                Refusal::Failed("the write may have taken place, but there is no room for its answer".to_owned()).into()
             }
             Self::Refused(refusal) => refusal.into(),
-            Self::Server(text) if text.starts_with(RATE_LIMITED) => Refusal::from_text(text).into(),
+            Self::Server(text) if text.starts_with(RATE_LIMITED) => rate_limit(text).into(),
             Self::Server(text) if is_remote && (is_not_taken || is_interruption(&text)) => Refusal::Remote(text).into(),
             Self::Server(_) if is_not_taken => Refusal::from(ReadError::NoLeader).into(),
             Self::Server(text) if is_interruption(&text) => SendError::Lost(text),
@@ -162,10 +162,15 @@ fn refusal(text: String) -> Refusal {
     } else if text.starts_with("Remote DC has no server currently reachable") {
         Refusal::Remote(text)
     } else if text.starts_with("rpc: can't find ") {
-        Refusal::Other(format!("the release of Consul's servers does not support this request: {text}"))
+        Refusal::NeedsOwnServers(format!("the release of Consul's servers does not support this request: {text}"))
     } else {
-        Refusal::from_text(text)
+        Refusal::Rejected(text)
     }
+}
+
+fn rate_limit(text: String) -> Refusal {
+    let known = [RateLimited::RetryElsewhere, RateLimited::RetryLater].into_iter().find(|it| it.to_string() == text);
+    known.map_or(Refusal::Rejected(text), Refusal::RateLimited)
 }
 
 #[cfg(test)]
@@ -190,8 +195,8 @@ mod tests {
             ("raft apply failed: node is not the leader", "Refused(NotRead(NoLeader"),
             ("raft apply failed: leadership lost while committing log", "Lost"),
             ("rpc error making call: EOF", "Lost"),
-            ("failed to decompress snapshot: unexpected EOF", "Refused(Other"),
-            ("Unknown check 'No cluster leader'", "Refused(NothingToRemove"),
+            ("failed to decompress snapshot: unexpected EOF", "Refused(Rejected"),
+            ("Unknown check 'No cluster leader'", "Refused(Rejected"),
             ("Permission denied: token lacks permission 'key:write' on \"No cluster leader\"", "Refused(Denied"),
             ("token does not exist: ACL not found", "Refused(Denied(UnknownToken"),
             ("ACL support disabled", "Refused(AclsDisabled"),

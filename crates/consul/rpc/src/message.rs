@@ -111,7 +111,7 @@ fn limit_values(mut bytes: &[u8], values_max: usize) -> Result<(), Error> {
         };
         bytes = bytes.get(length..).ok_or(Malformed::Short)?;
     }
-    Err(Refusal::Other(format!("the answer of Consul's server is too long; the limit is {values_max} values")).into())
+    Err(Refusal::Failed(format!("the answer of Consul's server is too long; the limit is {values_max} values")).into())
 }
 
 /// Fails with the error in a header, if it has one.

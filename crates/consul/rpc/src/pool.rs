@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::fields::{Binary, Fields};
 
 pub(crate) async fn fire(call: &Call, event: &Event) -> Result<Reply, Error> {
-    let payload = to_gossip(event).map_err(Refusal::Other)?.payload;
+    let payload = to_gossip(event).map_err(Refusal::Rejected)?.payload;
     // Any server can gossip, so this works without a leader.
     let arguments = Fields::new().with("Name", &event.name).with("Payload", Binary(&payload)).with("AllowStale", true);
     call.write("Internal.EventFire", arguments).await.map(|_| Reply::Done)
@@ -33,7 +33,7 @@ pub(crate) async fn ask(call: &Call, request: &PoolRequest) -> Result<Reply, Err
 pub(crate) async fn lan_keys(call: &Call, request: &KeyRequest, relay_factor: u8) -> Result<Reply, Error> {
     let pools = keyring(call, request, relay_factor, Fields::new().with("Forwarded", true)).await?;
     let [pool] = <[PoolKeys; 1]>::try_from(pools).map_err(|_| Error::malformed("it must report one LAN pool"))?;
-    Ok(FederationReply::Keys(pool.report.map_err(Refusal::Other)?).into())
+    Ok(FederationReply::Keys(pool.report.map_err(Refusal::Failed)?).into())
 }
 
 async fn keyring(call: &Call, request: &KeyRequest, relay_factor: u8, scope: Fields) -> Result<Vec<PoolKeys>, Error> {

@@ -188,7 +188,7 @@ impl Call {
         match node.serve(request).await {
             // Other nodes should treat it as stopped, but people should not read that it is.
             Served::Now(Err(Refusal::NotRead(protocol::ReadError::Stopped(reason)))) => {
-                Served::Now(Err(Refusal::Other(reason)))
+                Served::Now(Err(Refusal::Failed(reason)))
             }
             served => served,
         }
@@ -197,7 +197,7 @@ impl Call {
     /// The steps of a migration, if the caller may direct one here.
     pub(crate) async fn migrator(&self) -> Result<Box<dyn Migrator>, Refusal> {
         let migrations = self.server.local.as_ref().and_then(|local| local.hooks.migrations.as_ref());
-        let absent = || Refusal::Other("this build of Quorate can't migrate from Consul".to_owned());
+        let absent = || Refusal::Conflict("this build of Quorate can't migrate from Consul".to_owned());
         migrations.ok_or_else(absent)?.direct(self.caller()).await
     }
 

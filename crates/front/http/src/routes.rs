@@ -255,23 +255,35 @@ async fn propose(call: &Call, operation: Operation) -> Result<Response, Refused>
 
 impl From<Refusal> for Refused {
     fn from(refusal: Refusal) -> Self {
-        match refusal {
-            Refusal::NotWritten(error) => error.into(),
-            Refusal::NotRead(ReadError::TooManyWatches(error)) => Self::overloaded(error.to_string()),
-            Refusal::NoRoom(error) => error.into(),
-            Refusal::Busy(error) => Self::overloaded(error.to_string()),
-            Refusal::LinkBusy(text) => Self::overloaded(text),
-            Refusal::RateLimited(limited @ (RateLimited::RetryElsewhere | RateLimited::AtAgent)) => {
-                Self::overloaded(limited.to_string())
-            }
-            Refusal::RateLimited(limited @ RateLimited::RetryLater) => {
-                Self { status: StatusCode::SERVICE_UNAVAILABLE, text: limited.to_string().into() }
-            }
-            Refusal::TooCostly(text) => Self::bad_request(text),
-            Refusal::Denied(denial) => Self::forbidden(denial.to_string()),
-            off @ Refusal::AclsDisabled => Self { status: StatusCode::UNAUTHORIZED, text: off.to_string().into() },
-            other => Self::internal(other.to_string()),
-        }
+        let status = match refusal {
+            Refusal::NotWritten(error) => return error.into(),
+            Refusal::Invalid(_) | Refusal::TooCostly(_) => StatusCode::BAD_REQUEST,
+            Refusal::AclsDisabled => StatusCode::UNAUTHORIZED,
+            Refusal::Denied(_) => StatusCode::FORBIDDEN,
+            Refusal::NotFound(_) => StatusCode::NOT_FOUND,
+            Refusal::Conflict(_) => StatusCode::CONFLICT,
+            Refusal::NotRead(ReadError::TooManyWatches(_))
+            | Refusal::NoRoom(_)
+            | Refusal::Busy(_)
+            | Refusal::LinkBusy(_)
+            | Refusal::RateLimited(RateLimited::RetryElsewhere | RateLimited::AtAgent) => StatusCode::TOO_MANY_REQUESTS,
+            Refusal::NeedsNewerFormat(_) => StatusCode::NOT_IMPLEMENTED,
+            Refusal::RateLimited(RateLimited::RetryLater) => StatusCode::SERVICE_UNAVAILABLE,
+            // Some of these are the client's mistakes, but Consul's clients expect this status for them.
+            Refusal::Rejected(_)
+            | Refusal::Filter(_)
+            | Refusal::UnknownField(_)
+            | Refusal::NothingToRemove(_)
+            | Refusal::ConnectDisabled
+            | Refusal::NeedsOwnServers(_)
+            | Refusal::NoPath
+            | Refusal::NotPrimary
+            | Refusal::NotRead(_)
+            | Refusal::Remote(_)
+            | Refusal::Unsendable(_)
+            | Refusal::Failed(_) => StatusCode::INTERNAL_SERVER_ERROR,
+        };
+        Self { status, text: refusal.to_string().into() }
     }
 }
 

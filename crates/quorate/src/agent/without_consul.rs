@@ -91,7 +91,7 @@ impl Migrations for Consul {
     fn direct(&self, caller: Caller) -> BoxFuture<'_, Result<Box<dyn Migrator>, Refusal>> {
         Box::pin(async move {
             self.0.acl().cluster_permissions(&caller).await?.require(Resource::Acl, Access::Write, "")?;
-            Err(Refusal::Other(format!("a migration {NEEDED}")))
+            Err(Refusal::Conflict(format!("a migration {NEEDED}")))
         })
     }
 }

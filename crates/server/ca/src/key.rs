@@ -104,7 +104,7 @@ impl Key {
         Self::from_pem(text::pem(label, &der.ok_or_else(not_generated)?).as_bytes())
     }
 
-    /// A new key on P-256 in PKCS #8, for nodes and their CAs. Older servers can read no other form of such a CA's key.
+    /// A new key on P-256 in PKCS #8, for nodes and their CAs.
     pub fn generate_pkcs8() -> Result<Self, Error> {
         let document = EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, &SystemRandom::new());
         Self::from_pem(text::pem("PRIVATE KEY", document.map_err(|_| not_generated())?.as_ref()).as_bytes())

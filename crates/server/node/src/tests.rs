@@ -200,7 +200,7 @@ async fn a_view_that_is_refused_for_good_is_dropped_and_ages_no_other() {
     let (node, servers) = start().await;
     servers.register("one");
     client(&node).learn(&service("web"), Consistency::STALE).await.expect("an answer");
-    servers.refusal.send_replace(Some(Refusal::Other("never".to_owned())));
+    servers.refusal.send_replace(Some(Refusal::Failed("never".to_owned())));
     sleep(Duration::from_mins(1)).await;
     let freshness = client(&node).contact().freshness_within(Consistency::STALE);
     assert_eq!((instances(&node, "web"), freshness), (None, Some(Freshness::LEADER)));

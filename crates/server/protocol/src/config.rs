@@ -73,7 +73,7 @@ impl Site<'_> {
     ) -> Result<Plan, Refusal> {
         let plan = self.with_context(state, permissions, plan).map_err(|error| match error {
             Error::Denied(need) => permissions.lacks(need.resource, need.access, need.name.as_bytes()),
-            Error::Invalid(reason) => Refusal::Other(reason),
+            Error::Invalid(reason) => Refusal::Rejected(reason),
         })?;
         plan.edit.iter().try_for_each(|edit| check_size(state, edit))?;
         Ok(plan)
@@ -100,7 +100,7 @@ fn check_size(state: &State, edit: &ConfigEdit) -> Result<(), Refusal> {
     let new = entry.body.len();
     let total = state.config_bytes() - old + new;
     if new > old && total > CONFIG_BYTES_MAX {
-        return Err(Refusal::Other(format!(
+        return Err(Refusal::Rejected(format!(
             "all config entries would take {total} bytes, and the limit is {CONFIG_BYTES_MAX}"
         )));
     }

@@ -7,6 +7,9 @@ use quorate_consensus::{Member, NodeId};
 use crate::archive::ArchiveError;
 use crate::codec::NeedsNewerFormat;
 
+/// The accessor that Consul gives a token that nobody could confirm.
+pub(crate) const UNCONFIRMED: &str = "primary-dc-down";
+
 /// Why a write was not answered by the state.
 pub use quorate_consensus::ProposeError;
 
@@ -30,7 +33,7 @@ pub enum ReadError {
     Stopped(String),
 }
 
-/// Why a request was not answered.
+/// Why a request was not answered. The kind decides what callers do, and the HTTP status. The text is only for people.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The request is for a datacenter that is not known here.
@@ -90,9 +93,25 @@ pub enum Refusal {
     /// The request is over a rate limit. Nothing was changed.
     #[error(transparent)]
     RateLimited(RateLimited),
-    /// Anything else, as a message for the client. No code may depend on its text.
+    /// The request is wrong.
     #[error("{0}")]
-    Other(String),
+    Invalid(String),
+    /// What the request names doesn't exist.
+    #[error("{0}")]
+    NotFound(String),
+    /// The cluster's state or settings don't allow the request now.
+    #[error("{0}")]
+    Conflict(String),
+    /// One of the last three, for a request that Consul has too. Consul doesn't tell them apart, and its clients expect
+    /// the status 500. Errors that Consul or release 0.1.3 send as mere text count as this.
+    #[error("{0}")]
+    Rejected(String),
+    /// A call of Consul sets a field that our servers don't know.
+    #[error("Quorate's servers do not support the field {0:?} in this request")]
+    UnknownField(String),
+    /// The request may be right, but something that it depends on has failed or is not ready.
+    #[error("{0}")]
+    Failed(String),
 }
 
 /// Why a caller was denied. Clients look for the first words, which are Consul's.
@@ -124,6 +143,17 @@ pub enum RateLimited {
 }
 
 impl Denial {
+    /// The denial that Consul, or release 0.1.3, has sent as text.
+    pub fn from_text(text: String) -> Self {
+        if text == Self::UnknownToken.to_string() {
+            Self::UnknownToken
+        } else if text.contains(&format!("AccessorID '{UNCONFIRMED}'")) {
+            Self::UnconfirmedToken(text)
+        } else {
+            Self::Other(text)
+        }
+    }
+
     /// Rewrites the message, and keeps whether the denial may pass.
     pub fn reworded(self, reword: impl FnOnce(&Self) -> String) -> Self {
         match self {
@@ -169,15 +199,20 @@ impl Refusal {
         Self::NeedsOwnServers("Consul's servers have no change feed".to_owned())
     }
 
+    /// Gives a rejection its precise kind, where a request that Consul lacks has run into a check for both.
+    pub fn rejected_as(self, kind: fn(String) -> Self) -> Self {
+        if let Self::Rejected(reason) = self { kind(reason) } else { self }
+    }
+
     /// The error of a node that runs without gossip.
     pub fn no_pool() -> Self {
-        Self::Other("this agent has no gossip pool".to_owned())
+        Self::Failed("this agent has no gossip pool".to_owned())
     }
 
     /// The error for a reply of the wrong kind. It is not logged, because it may hold keys.
     #[cold]
     pub fn wrong_reply() -> Self {
-        Self::Other("a server gave an answer that does not belong to the request".to_owned())
+        Self::Failed("a server gave an answer that does not belong to the request".to_owned())
     }
 
     /// The error while the node is shutting down.
@@ -194,7 +229,11 @@ impl From<NeedsNewerFormat> for Refusal {
 
 impl From<quorate_state::Refusal> for Refusal {
     fn from(refusal: quorate_state::Refusal) -> Self {
-        if refusal == quorate_state::Refusal::NotPrimary { Self::NotPrimary } else { Self::Other(refusal.to_string()) }
+        if refusal == quorate_state::Refusal::NotPrimary {
+            Self::NotPrimary
+        } else {
+            Self::Rejected(refusal.to_string())
+        }
     }
 }
 

@@ -55,7 +55,12 @@ impl Retry {
             | Refusal::NothingToRemove(_)
             | Refusal::Unsendable(_)
             | Refusal::RateLimited(_)
-            | Refusal::Other(_) => Self::Never,
+            | Refusal::Invalid(_)
+            | Refusal::NotFound(_)
+            | Refusal::Conflict(_)
+            | Refusal::Rejected(_)
+            | Refusal::UnknownField(_)
+            | Refusal::Failed(_) => Self::Never,
         }
     }
 }

@@ -31,7 +31,7 @@ impl Served {
 pub fn done(response: Response) -> Result<(), Refusal> {
     match response {
         Response::Done => Ok(()),
-        Response::Refused(refusal) => Err(Refusal::Other(refusal.to_string())),
+        Response::Refused(refusal) => Err(Refusal::Rejected(refusal.to_string())),
         other => Err(unexpected(&other)),
     }
 }
@@ -39,5 +39,5 @@ pub fn done(response: Response) -> Result<(), Refusal> {
 /// The error for a response from the state that doesn't match the command.
 pub fn unexpected(response: &Response) -> Refusal {
     tracing::error!(?response, "the state gave an answer that does not belong to the command");
-    Refusal::Other("the state gave an answer that does not belong to the request".to_owned())
+    Refusal::Failed("the state gave an answer that does not belong to the request".to_owned())
 }

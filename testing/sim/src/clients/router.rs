@@ -118,6 +118,6 @@ pub async fn ask(
     let reply = serve(node, Body::Ask(Ask { query, consistency, wait, near: None })).await?;
     Some(reply.and_then(|reply| match reply {
         Reply::Answered(answered) => Ok(answered),
-        other => Err(Refusal::Other(format!("a question got the reply {other:?}"))),
+        other => Err(Refusal::Failed(format!("a question got the reply {other:?}"))),
     }))
 }

@@ -37,8 +37,8 @@ impl Migrator {
             Ok(Err(SendError::Refused(refusal))) => Err(refusal),
             // Whether a server may be down is for the command to say.
             Ok(Err(SendError::NotSent(_))) => return Ok(()),
-            Ok(Err(SendError::Lost(reason))) => Err(Refusal::Other(reason)),
-            Err(_) => Err(Refusal::Other(format!("no answer within {TIMEOUT:?}"))),
+            Ok(Err(SendError::Lost(reason))) => Err(Refusal::Failed(reason)),
+            Err(_) => Err(Refusal::Failed(format!("no answer within {TIMEOUT:?}"))),
         };
         self.compare(&server.name, reply)
     }
@@ -55,7 +55,7 @@ impl Migrator {
     }
 
     async fn resolve_at(&self, server: &Server) -> Result<Holder, Refusal> {
-        let failed = |error: &dyn ToString| Refusal::Other(error.to_string());
+        let failed = |error: &dyn ToString| Refusal::Failed(error.to_string());
         let (request, reader) = calls::resolve().by(Caller::itself()).split();
         let request = message::encode_request(&request, FORMAT_BASELINE);
         let reply =

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use quorate_node::extension::{MigrationError, Migrator as _, SendError, allows_consul_agents};
+use quorate_node::extension::{Migrator as _, SendError, allows_consul_agents};
 use quorate_protocol::migration::{Depth, Finding, RaftView};
 use quorate_protocol::{BoxFuture, Refusal};
 use quorate_state::{MigrationStep, Phase};
@@ -25,11 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Migrator {
-    pub(super) fn spawn_hand_back(
-        &self,
-        epoch: u64,
-        leader: SocketAddr,
-    ) -> BoxFuture<'static, Result<u64, MigrationError>> {
+    pub(super) fn spawn_hand_back(&self, epoch: u64, leader: SocketAddr) -> BoxFuture<'static, Result<u64, Refusal>> {
         let this = self.clone();
         let (sender, outcome) = oneshot::channel();
         self.node.host().spawn(async move {
@@ -43,7 +39,7 @@ impl Migrator {
         Box::pin(async move { outcome.await.map_err(|_| Refusal::stopping())? })
     }
 
-    async fn upload_and_release(&self, epoch: u64, leader: SocketAddr) -> Result<u64, MigrationError> {
+    async fn upload_and_release(&self, epoch: u64, leader: SocketAddr) -> Result<u64, Refusal> {
         self.catch_up().await?;
         let record = self.record();
         if (record.status.epoch, record.status.phase) == (epoch, Phase::Consul)
@@ -64,29 +60,29 @@ impl Migrator {
             let epoch = if is_certain { self.take(epoch, MigrationStep::Upload(None)).await? } else { epoch };
             self.take(epoch, MigrationStep::Enter { phase: Phase::Quorate, hold_ms: 0, note: record.note.clone() })
                 .await?;
-            return Err(failed_at(leader, &error).into());
+            return Err(failed_at(leader, &error));
         }
         let epoch = self.take(epoch, MigrationStep::HandBack).await?;
         self.bring_in(leader, unchecked).await.map(|()| epoch)
     }
 
     /// The id of Consul's leader, if it may be sent the state.
-    async fn check_recipient(&self, leader: SocketAddr, unconfirmed: Option<Uuid>) -> Result<Uuid, MigrationError> {
+    async fn check_recipient(&self, leader: SocketAddr, unconfirmed: Option<Uuid>) -> Result<Uuid, Refusal> {
         if allows_consul_agents(&self.gossip) && !self.is_separate(leader) {
-            return Err(MigrationError::Conflict("Consul's servers were not found in a pool of their own".to_owned()));
+            return Err(Refusal::Conflict("Consul's servers were not found in a pool of their own".to_owned()));
         }
         let peers = match self.examine(leader, Depth::Local).await {
             Finding::Running(view) if view.leads => view.peers,
             Finding::Running(_) | Finding::Stopped | Finding::Unknown(_) => Vec::new(),
         };
         if let Some(peer) = unconfirmed.and_then(|id| peers.iter().find(|peer| peer.id.parse() == Ok(id))) {
-            return Err(MigrationError::Conflict(format!(
+            return Err(Refusal::Conflict(format!(
                 "{} never confirmed an earlier snapshot; start Consul's servers with empty data directories and new node ids",
                 peer.name
             )));
         }
         let id = peers.iter().find(|peer| peer.address == leader).and_then(|peer| peer.id.parse().ok());
-        id.ok_or_else(|| MigrationError::Conflict(format!("Consul's leader does not answer at {leader}")))
+        id.ok_or_else(|| Refusal::Conflict(format!("Consul's leader does not answer at {leader}")))
     }
 
     /// Consul would ignore the delays in the archive. No new one begins in a frozen state.
@@ -121,7 +117,7 @@ impl Migrator {
     }
 
     /// Gives up when the epoch is over, which the leader sees to.
-    async fn within<T>(&self, epoch: u64, work: impl Future<Output = T>) -> Result<T, MigrationError> {
+    async fn within<T>(&self, epoch: u64, work: impl Future<Output = T>) -> Result<T, Refusal> {
         let mut changes = self.internals().store().migration_changes();
         tokio::select! {
             biased;
@@ -131,6 +127,6 @@ impl Migrator {
     }
 }
 
-fn called_off() -> MigrationError {
-    MigrationError::Conflict("the move to Consul was called off, or a different command has taken it over".to_owned())
+fn called_off() -> Refusal {
+    Refusal::Conflict("the move to Consul was called off, or a different command has taken it over".to_owned())
 }

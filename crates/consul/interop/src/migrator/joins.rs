@@ -45,7 +45,7 @@ impl Migrator {
         let deadline = Instant::now() + TIMEOUT;
         while let Err(problem) = self.try_joins().await {
             if Instant::now() >= deadline {
-                return Err(Refusal::Other(format!("Consul has the data, but {problem}")));
+                return Err(Refusal::Failed(format!("Consul has the data, but {problem}")));
             }
             sleep(RETRY).await;
         }

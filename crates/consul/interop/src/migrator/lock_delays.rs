@@ -34,7 +34,7 @@ impl LastProbe {
 impl Migrator {
     pub(super) async fn probe_locks(&self, epoch: u64, leader: SocketAddr, keys: Vec<String>) -> Result<(), Refusal> {
         if keys.len() > PROBED_KEYS_MAX {
-            return Err(Refusal::Other(format!("{} keys are more than the limit of {PROBED_KEYS_MAX}", keys.len())));
+            return Err(Refusal::Failed(format!("{} keys are more than the limit of {PROBED_KEYS_MAX}", keys.len())));
         }
         let found = timeout(TIMEOUT, self.undelayed(leader, keys.iter().map(|key| Key::from(&**key)).collect())).await;
         let found = found.unwrap_or_else(|_| Err(SendError::Lost(format!("no answer within {TIMEOUT:?}"))));
@@ -55,7 +55,7 @@ impl Migrator {
         let errors = calls::txn(txn).by(self.caller.clone()).via(send).await?.outcome.err().unwrap_or_default();
         let refused = BTreeSet::from_iter(errors.iter().map(|error| error.operation));
         if !refused.contains(&keys.len()) {
-            return Err(Refusal::Other("it did not check all steps of a transaction".to_owned()).into());
+            return Err(Refusal::Failed("it did not check all steps of a transaction".to_owned()).into());
         }
         let free = keys.into_iter().enumerate().filter(|(position, _)| !refused.contains(position));
         Ok(Undelayed { keys: free.map(|(_, key)| key).collect(), index })

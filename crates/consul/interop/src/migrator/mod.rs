@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use quorate_gossip::Gossip;
 use quorate_node::extension::{
-    self, Connections, Internals, MigrationError, Migrations, Migrator as _, SendError, allows_consul_agents,
+    self, Connections, Internals, Migrations, Migrator as _, SendError, allows_consul_agents,
 };
 use quorate_node::{Handle, Restore};
 use quorate_protocol::migration::{Advance, Depth, FINISHED, Finding, HOLD_MS_MAX, NOTE_BYTES_MAX, Overview, RaftPeer};
@@ -57,16 +57,16 @@ impl Migrations for Context {
             permissions.require(Resource::Operator, Access::Write, "")?;
             let state = Internals::of(&self.node).store().published();
             if state.migration().is_some_and(|it| it.is_finished) {
-                return Err(Refusal::Other(FINISHED.to_owned()));
+                return Err(Refusal::Conflict(FINISHED.to_owned()));
             }
             let Self { node, gossip, connections, consul, reports, stand_in, last_probe, join_check } = self.clone();
             let Some(consul) = consul else {
-                return Err(Refusal::Other(
+                return Err(Refusal::Conflict(
                     "this agent is not a Quorate server with migrate_from_consul = true".to_owned(),
                 ));
             };
             if state.key_count() > 0 && state.migration().is_none_or(|it| it.restored_in.is_none()) {
-                return Err(Refusal::Other(
+                return Err(Refusal::Conflict(
                     "these servers have keys of their own, which a migration would replace; use empty ones".to_owned(),
                 ));
             }
@@ -111,7 +111,7 @@ impl extension::Migrator for Migrator {
         Box::pin(self.gather_overview())
     }
 
-    fn advance(&self, advance: Advance) -> BoxFuture<'_, Result<u64, MigrationError>> {
+    fn advance(&self, advance: Advance) -> BoxFuture<'_, Result<u64, Refusal>> {
         Box::pin(self.enter(advance))
     }
 
@@ -150,7 +150,7 @@ impl extension::Migrator for Migrator {
             let body = match body {
                 Body::Ask(ask) => Body::Ask(Ask { wait: None, ..ask }),
                 Body::Save(_) => body,
-                _ => return Err(Refusal::Other("a rehearsal can only be read".to_owned())),
+                _ => return Err(Refusal::Invalid("a rehearsal can only be read".to_owned())),
             };
             let request = Request { client, ..Request::by(self.caller.clone(), body) };
             self.catch_up().await?;
@@ -158,11 +158,11 @@ impl extension::Migrator for Migrator {
         })
     }
 
-    fn hand_back(&self, epoch: u64, leader: SocketAddr) -> BoxFuture<'static, Result<u64, MigrationError>> {
+    fn hand_back(&self, epoch: u64, leader: SocketAddr) -> BoxFuture<'static, Result<u64, Refusal>> {
         self.spawn_hand_back(epoch, leader)
     }
 
-    fn finish(&self, epoch: u64) -> BoxFuture<'_, Result<(), MigrationError>> {
+    fn finish(&self, epoch: u64) -> BoxFuture<'_, Result<(), Refusal>> {
         Box::pin(async move { self.take(epoch, MigrationStep::Finish).await.map(drop) })
     }
 }
@@ -177,14 +177,12 @@ impl Migrator {
     }
 
     /// Begins the next epoch, and returns it.
-    async fn enter(&self, Advance { epoch, phase, hold_ms, note }: Advance) -> Result<u64, MigrationError> {
+    async fn enter(&self, Advance { epoch, phase, hold_ms, note }: Advance) -> Result<u64, Refusal> {
         if phase.is_moving() && !(1..=HOLD_MS_MAX).contains(&hold_ms) {
-            return Err(MigrationError::Conflict(format!("a hold must last 1 to {HOLD_MS_MAX} ms, not {hold_ms}")));
+            return Err(Refusal::Conflict(format!("a hold must last 1 to {HOLD_MS_MAX} ms, not {hold_ms}")));
         }
         if note.len() > NOTE_BYTES_MAX {
-            return Err(MigrationError::Conflict(format!(
-                "the note is longer than the limit of {NOTE_BYTES_MAX} bytes"
-            )));
+            return Err(Refusal::Conflict(format!("the note is longer than the limit of {NOTE_BYTES_MAX} bytes")));
         }
         let epoch = self.take(epoch, MigrationStep::Enter { phase, hold_ms, note }).await?;
         tracing::info!(epoch, ?phase, "the migration has a new epoch");
@@ -217,9 +215,9 @@ impl Migrator {
     }
 
     /// Commits a step that begins the next epoch, and returns that.
-    async fn take(&self, epoch: u64, step: MigrationStep) -> Result<u64, MigrationError> {
+    async fn take(&self, epoch: u64, step: MigrationStep) -> Result<u64, Refusal> {
         match self.node.propose(Operation::Migrate(epoch, step.into())).await.map_err(Refusal::from)? {
-            Response::Refused(refusal) => Err(MigrationError::Conflict(refusal.to_string())),
+            Response::Refused(refusal) => Err(Refusal::Conflict(refusal.to_string())),
             _ => Ok(epoch.saturating_add(1)),
         }
     }
@@ -247,5 +245,5 @@ impl Migrator {
 }
 
 fn failed_at(server: SocketAddr, error: &SendError) -> Refusal {
-    Refusal::Other(format!("Consul's server at {server}: {error}"))
+    Refusal::Failed(format!("Consul's server at {server}: {error}"))
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use quorate_node::extension::{ACQUAINTED_AFTER, MigrationError, Migrator as _, allows_consul_agents, mark_failed};
+use quorate_node::extension::{ACQUAINTED_AFTER, Migrator as _, allows_consul_agents, mark_failed};
 use quorate_protocol::migration::{Depth, Finding};
 use quorate_protocol::tags::{Member, Presence, is_in_consuls_wan};
 use quorate_protocol::{Body, Proposal, Refusal, Request};
@@ -27,10 +27,10 @@ impl Migrator {
     pub(super) async fn look_at_pool(&mut self, address: SocketAddr) -> Result<(), Refusal> {
         if !allows_consul_agents(&self.gossip) {
             let problem = "-join is for servers with allow_consul_agents; start Consul's servers in this pool";
-            return Err(Refusal::Other(problem.to_owned()));
+            return Err(Refusal::Conflict(problem.to_owned()));
         }
         let failed =
-            |problem: &dyn std::fmt::Display| Refusal::Other(format!("the gossip pool at {address}: {problem}"));
+            |problem: &dyn std::fmt::Display| Refusal::Failed(format!("the gossip pool at {address}: {problem}"));
         let mut members: Vec<_> = match self.gossip.preview(address).await {
             Ok(members) => members.into_iter().map(Member::from).collect(),
             // The command must still be able to end its hold. An upload is refused without these members.
@@ -83,20 +83,20 @@ impl Migrator {
     }
 
     /// Joins the two pools, after the hand-back was committed.
-    pub(super) async fn bring_in(&self, leader: SocketAddr, unchecked: BTreeSet<String>) -> Result<(), MigrationError> {
+    pub(super) async fn bring_in(&self, leader: SocketAddr, unchecked: BTreeSet<String>) -> Result<(), Refusal> {
         if self.is_separate(leader) {
             self.node.host().spawn(self.clone().report_failures(leader, unchecked));
         } else if !self.separate.is_empty() {
-            return Err(MigrationError::Conflict(format!("Consul's server at {leader} is not in the pool to join")));
+            return Err(Refusal::Conflict(format!("Consul's server at {leader} is not in the pool to join")));
         }
-        Ok(self.complete_joins().await?)
+        self.complete_joins().await
     }
 
     /// Joins the two pools for a command that finds the hand-back already committed. That command might name servers
     /// that don't have the data.
-    pub(super) async fn bring_in_late(&self, leader: SocketAddr, index_min: u64) -> Result<(), MigrationError> {
+    pub(super) async fn bring_in_late(&self, leader: SocketAddr, index_min: u64) -> Result<(), Refusal> {
         if self.separate.is_empty() {
-            return Ok(self.complete_joins().await?);
+            return self.complete_joins().await;
         }
         // Hosts may have died since the upload, and after a restart gossip doesn't even list them.
         let unchecked = healthy_agents(&self.internals().store().snapshot());
@@ -104,16 +104,16 @@ impl Migrator {
         let is_ours = |node: &String| self.gossip.member(node).is_some_and(|member| !member.is_gone());
         // After any join, a restarted server stops looking for its own pool.
         if self.gossip.now() < ACQUAINTED_AFTER && !unchecked.is_empty() && !unchecked.iter().any(is_ours) {
-            return Err(Refusal::Other("this server has restarted, and has not found the agents yet".to_owned()).into());
+            return Err(Refusal::Failed("this server has restarted, and has not found the agents yet".to_owned()));
         }
         match self.examine(leader, Depth::Contents).await {
             Finding::Running(view) if view.last_index >= index_min && view.nodes.iter().any(is_ours) => {
                 self.bring_in(leader, unchecked).await
             }
-            Finding::Unknown(reason) => Err(Refusal::Other(reason).into()),
-            Finding::Running(_) | Finding::Stopped => Err(MigrationError::Conflict(format!(
-                "Consul's server at {leader} lacks the data that was handed back"
-            ))),
+            Finding::Unknown(reason) => Err(Refusal::Failed(reason)),
+            Finding::Running(_) | Finding::Stopped => {
+                Err(Refusal::Conflict(format!("Consul's server at {leader} lacks the data that was handed back")))
+            }
         }
     }
 

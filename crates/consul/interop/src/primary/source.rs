@@ -67,7 +67,7 @@ impl ConsulSource {
         let origin = origin_of(link).await?;
         if self.origin.replace(origin) != Some(origin) {
             // That may have happened before or after it was read.
-            return Err(Refusal::Other("the primary's data was replaced by that of a different cluster".to_owned()));
+            return Err(Refusal::Failed("the primary's data was replaced by that of a different cluster".to_owned()));
         }
         let is_unused = origin == Origin::UNKNOWN && delta.cursor.index == 1;
         delta.lineage = if is_unused { Origin::UNUSED.0 } else { origin.0 };

@@ -52,7 +52,7 @@ pub(super) fn instances(reach: Reach, query: &HealthQuery) -> Result<Read, Error
 
 /// Quorate's servers answer with an empty list. For Consul's that may be wrong.
 pub(super) fn not_served() -> Error {
-    Refusal::Other(
+    Refusal::NeedsOwnServers(
         "Quorate's agents don't serve peered clusters or summaries of gateways; ask a Consul agent or server"
             .to_owned(),
     )

@@ -45,7 +45,12 @@ fn arguments(call: &Call, registration: &Registration) -> Result<Fields, String>
 pub(super) async fn deregister(call: &Call, what: &Deregistration) -> Result<Response, Error> {
     let Deregistration { node, service_id, check_id } = what;
     let arguments = Fields::new().with("Node", node).with("ServiceID", service_id).with("CheckID", check_id);
-    call.write("Catalog.Deregister", arguments).await.map(|_| Response::Done)
+    match call.write("Catalog.Deregister", arguments).await {
+        Err(Error::Server(text)) if text.starts_with("Unknown service ") || text.starts_with("Unknown check ") => {
+            Err(quorate_protocol::Refusal::NothingToRemove(text).into())
+        }
+        written => written.map(|_| Response::Done),
+    }
 }
 
 pub(super) fn node(call: &Call, node: &Node) -> Result<Json, String> {

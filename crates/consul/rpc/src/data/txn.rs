@@ -29,7 +29,7 @@ pub(super) async fn apply(call: &Call, steps: &[TxnOperation]) -> Result<Respons
 }
 
 async fn send(call: &Call, txn: &Txn) -> Result<TxnAnswer, Error> {
-    let arguments = Fields::new().with("Ops", steps(call, txn).map_err(Refusal::Other)?);
+    let arguments = Fields::new().with("Ops", steps(call, txn).map_err(Refusal::Rejected)?);
     let returned = match txn.writes {
         true => call.write("Txn.Apply", arguments).await?,
         false => call.query("Txn.Read", arguments, txn.consistency, None).await?,

@@ -21,7 +21,7 @@ pub(crate) async fn propose(call: &Call, operation: &Operation) -> Result<Reply,
         Operation::QueryCreate(query) => return prepared::create(call, query).await,
         Operation::QueryUpdate(query) => prepared::update(call, query).await,
         Operation::QueryDelete(id) => prepared::delete(call, *id).await,
-        Operation::Restore(_) => Err(Refusal::Other(
+        Operation::Restore(_) => Err(Refusal::NeedsOwnServers(
             "to restore a snapshot into a datacenter of Consul, ask one of its agents, or a server".to_owned(),
         )
         .into()),

@@ -84,7 +84,7 @@ impl Tables {
                 return Ok(tables);
             }
         }
-        Err(Refusal::Other("the primary's ACLs are not set up, or kept changing while they were read".to_owned())
+        Err(Refusal::Failed("the primary's ACLs are not set up, or kept changing while they were read".to_owned())
             .into())
     }
 

@@ -38,7 +38,7 @@ fn check_whole(
     if !is_tested(&release)
         && let Some(path) = dropped_field(original, &copy())
     {
-        return Err(Refusal::Other(format!("Consul {release} has set {path:?}, which Quorate can't copy")).into());
+        return Err(Refusal::Failed(format!("Consul {release} has set {path:?}, which Quorate can't copy")).into());
     }
     Ok(())
 }

@@ -14,7 +14,6 @@ use quorate_protocol::Refusal;
 use super::context::{Context, Output};
 use super::method::Method;
 use super::peer::ConsulPeer;
-use super::unsupported::unknown_method;
 use super::{refusal, table};
 use crate::fields::Fields;
 use crate::request::{CALL_BYTES, Request, Unread};
@@ -86,7 +85,13 @@ async fn admit(
         Scope::Enrolment => Context::new(peer, Asker::Client(peer.address)),
     };
     let method = table::find(name).filter(|_| table::ENROLMENTS.contains(&name) == (scope == Scope::Enrolment));
-    let method = method.ok_or_else(|| unknown_method(name))?;
+    let Some(method) = method else {
+        if scope == Scope::Member {
+            peer.shared.unsupported.add(&format!("the method {name}"), peer.address);
+        }
+        // After these words, agents fall back to older methods.
+        return Err(Refusal::Rejected(format!("rpc: can't find method {name}")));
+    };
     method.check(arguments)?;
     Ok((method, context.with_options(arguments)))
 }

@@ -5,7 +5,6 @@ use quorate_base::msgpack::Value;
 use quorate_protocol::{BoxFuture, Refusal};
 
 use super::context::{Context, Outcome};
-use super::unsupported::unknown_field;
 
 /// The fields that any arguments may have. Those from `UseCache` on concern only the agent, or merely allow something.
 const COMMON_FIELDS: [&str; 14] = [
@@ -51,7 +50,7 @@ impl Method {
         match arguments {
             // Some structs encode themselves, as bytes.
             Value::Map(_) | Value::Bytes(_) | Value::Nil => only_known(arguments, &is_known),
-            _ => Err(Refusal::Other(format!("the arguments of {} must be a struct", self.name))),
+            _ => Err(Refusal::Rejected(format!("the arguments of {} must be a struct", self.name))),
         }
     }
 }
@@ -70,5 +69,5 @@ pub(crate) fn with_field<'a>(of: &Value<'a>, name: &'static str, value: Value<'a
 /// Refuses a struct in which an unknown field is set.
 pub(crate) fn only_known(of: &Value<'_>, is_known: &dyn Fn(&[u8]) -> bool) -> Result<(), Refusal> {
     let Some((name, _)) = of.fields().find(|(name, value)| is_set(value) && !is_known(name)) else { return Ok(()) };
-    Err(unknown_field(&String::from_utf8_lossy(name)))
+    Err(Refusal::UnknownField(String::from_utf8_lossy(name).into_owned()))
 }

@@ -59,7 +59,7 @@ async fn carry_out(
     start: Vec<u8>,
 ) -> Result<Option<Archive>, Refusal> {
     let context = Context::admit(peer).await?.with_options(request);
-    let Value::Map(_) = request else { return Err(Refusal::Other("the request must be a struct".to_owned())) };
+    let Value::Map(_) = request else { return Err(Refusal::Rejected("the request must be a struct".to_owned())) };
     only_fields(request, &["Datacenter", "Token", "AllowStale", "Op"])?;
     let mut charge = peer.enter_call()?;
     charge.add(PIECE_BYTES)?;
@@ -67,7 +67,7 @@ async fn carry_out(
     match u8::try_from(operation) {
         Ok(SAVE) => context.send(calls::save(context.consistency())).await.map(Some),
         Ok(RESTORE) => restore(&context, stream, start).await.map(|()| None),
-        _ => Err(Refusal::Other(format!("{operation} is not an operation on snapshots"))),
+        _ => Err(Refusal::Rejected(format!("{operation} is not an operation on snapshots"))),
     }
 }
 
@@ -77,7 +77,7 @@ async fn restore(context: &Context, stream: &mut Box<dyn Stream>, mut piece: Vec
     let mut restore = Restore::begin(context.node(), context.datacenter(), context.caller().clone(), Some(client))?;
     loop {
         let read = read_piece(stream, &mut piece).await;
-        read.map_err(|error| Refusal::Other(format!("the snapshot did not arrive: {error}")))?;
+        read.map_err(|error| Refusal::Failed(format!("the snapshot did not arrive: {error}")))?;
         if piece.is_empty() {
             let restored = restore.finish().await.map_err(not_restored)?;
             tracing::info!(index = restored.index, %client, "snapshot restored");
@@ -100,7 +100,7 @@ async fn check_restore(context: &Context) -> Result<(), Refusal> {
     };
     permissions.require(Resource::Acl, Access::Write, "")?;
     if context.consistency() == Consistency::STALE {
-        return Err(Refusal::Other("stale not allowed for restore".to_owned()));
+        return Err(Refusal::Rejected("stale not allowed for restore".to_owned()));
     }
     Ok(())
 }
@@ -108,7 +108,7 @@ async fn check_restore(context: &Context) -> Result<(), Refusal> {
 fn not_restored(error: RestoreError) -> Refusal {
     match error {
         RestoreError::Propose(refusal) => refusal,
-        other => Refusal::Other(format!("failed to restore the snapshot: {other}")),
+        other => Refusal::Failed(format!("failed to restore the snapshot: {other}")),
     }
 }
 

@@ -16,18 +16,6 @@ const NAME_CHARACTERS_MAX: usize = 200;
 /// Stands for all further names.
 const OTHERS: &str = "other methods and fields";
 
-const UNKNOWN_FIELD: &str = "Quorate's servers do not support the field ";
-/// After these words, agents fall back to older methods.
-const UNKNOWN_METHOD: &str = "rpc: can't find method ";
-
-pub(super) fn unknown_field(name: &str) -> Refusal {
-    Refusal::Other(format!("{UNKNOWN_FIELD}{name:?} in this request"))
-}
-
-pub(super) fn unknown_method(name: &str) -> Refusal {
-    Refusal::Other(format!("{UNKNOWN_METHOD}{name}"))
-}
-
 /// The counts since this server started.
 pub(super) struct Unsupported {
     by_name: Mutex<BTreeMap<String, u64>>,
@@ -39,13 +27,10 @@ impl Unsupported {
         Self { by_name: Mutex::default(), total: metrics.counter("quorate.consul_rpc.calls_unsupported") }
     }
 
-    /// Counts a refusal if it is one of the two above.
+    /// Counts a refusal if it is for an unknown field.
     pub(super) fn note(&self, method: &str, refusal: &Refusal, caller: IpAddr) {
-        let Refusal::Other(text) = refusal else { return };
-        if text.starts_with(UNKNOWN_METHOD) {
-            self.add(&format!("the method {method}"), caller);
-        } else if let Some(rest) = text.strip_prefix(UNKNOWN_FIELD) {
-            self.add(&format!("the field {} of {method}", rest.trim_end_matches(" in this request")), caller);
+        if let Refusal::UnknownField(name) = refusal {
+            self.add(&format!("the field {name:?} of {method}"), caller);
         }
     }
 
@@ -74,13 +59,13 @@ mod tests {
     fn unknown_methods_and_fields_are_counted_under_a_bounded_number_of_names() {
         let unsupported = Unsupported::new(&Registry::default());
         let caller = IpAddr::from([127, 0, 0, 1]);
-        unsupported.note("KVS.Get", &Refusal::Other("no such key".to_owned()), caller);
+        unsupported.note("KVS.Get", &Refusal::Rejected("no such key".to_owned()), caller);
         for _ in 0..2 {
-            unsupported.note("KVS.Get", &unknown_field("Zone"), caller);
+            unsupported.note("KVS.Get", &Refusal::UnknownField("Zone".to_owned()), caller);
         }
         assert_eq!(unsupported.counts(), [(r#"the field "Zone" of KVS.Get"#.to_owned(), 2)].into());
         for number in 0..100 {
-            unsupported.note(&format!("New.M{number}"), &unknown_method("New"), caller);
+            unsupported.add(&format!("the method New.M{number}"), caller);
         }
         let counts = unsupported.counts();
         assert_eq!((counts.len(), counts["the method New.M0"], counts[OTHERS]), (NAMES_MAX + 1, 1, 37));

@@ -7,7 +7,7 @@ use quorate_failover::Error;
 use quorate_topology::InstanceKey;
 use serde::{Deserialize, Serialize};
 
-/// What a call starts with, before the JSON of `[who, request]`. An older leader can't read that, and does nothing.
+/// What a call starts with, before the JSON of `[who, request]`.
 pub(crate) const MARK: &[u8] = b"v1 ";
 
 /// A request.

@@ -2,10 +2,9 @@
 
 use std::net::SocketAddr;
 
-use hyper::StatusCode;
-use quorate_node::extension::{MigrationError, Migrator};
-use quorate_protocol::RestoreError;
+use quorate_node::extension::Migrator;
 use quorate_protocol::migration::Depth;
+use quorate_protocol::{Refusal, RestoreError};
 
 use super::snapshot;
 use crate::call::Call;
@@ -47,7 +46,7 @@ pub(super) async fn save(call: Call) -> Result<Outcome, Refused> {
 pub(super) async fn restore(call: Call) -> Result<Outcome, Refused> {
     let restore = migrator(&call).await?.restore(epoch(&call)?, call.peer);
     let refused = |error| match error {
-        RestoreError::Refused(reason) => MigrationError::Conflict(reason).into(),
+        RestoreError::Refused(reason) => Refusal::Conflict(reason).into(),
         other => other.into(),
     };
     snapshot::receive(call, restore, refused).await
@@ -80,13 +79,4 @@ fn address(call: &Call, name: &str) -> Result<SocketAddr, Refused> {
         .first(name)
         .parse()
         .map_err(|_| Refused::bad_request(format!("The parameter {name} must be IP:PORT")))
-}
-
-impl From<MigrationError> for Refused {
-    fn from(error: MigrationError) -> Self {
-        match error {
-            MigrationError::Conflict(reason) => Self { status: StatusCode::CONFLICT, text: reason.into() },
-            MigrationError::Refused(refusal) => refusal.into(),
-        }
-    }
 }

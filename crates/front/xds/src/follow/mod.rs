@@ -224,7 +224,9 @@ fn after_failure(old: &Known, may_be_unknown: bool, refusal: &Refusal) -> Known 
         (Refusal::Denied(Denial::Other(_)), _) => Known::Refused(refusal.to_string()),
         (_, Known::Found(_)) => old.clone(),
         (Refusal::ConnectDisabled, _) => Known::Refused(refusal.to_string()),
-        (Refusal::Other(_), _) if may_be_unknown => Known::Found(Arc::new(Data::Json(Value::Null))),
+        (Refusal::Rejected(_) | Refusal::NeedsOwnServers(_), _) if may_be_unknown => {
+            Known::Found(Arc::new(Data::Json(Value::Null)))
+        }
         _ => Known::Unavailable(refusal.to_string()),
     }
 }

@@ -177,7 +177,7 @@ impl Catalog for Memory {
     fn defaults(&self, _: &DefaultsQuery, seen: Index) -> BoxFuture<Result<(Index, Arc<str>), Refusal>> {
         let catalog = self.clone();
         Box::pin(async move {
-            let index = catalog.changed("", seen).await.map_err(Refusal::Other)?;
+            let index = catalog.changed("", seen).await.map_err(Refusal::Failed)?;
             catalog.look(|held| if held.is_away { Err(Refusal::stopping()) } else { Ok((index, held.defaults.into())) })
         })
     }

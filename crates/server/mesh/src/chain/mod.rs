@@ -21,7 +21,7 @@ use crate::lookup::Lookup;
 use crate::model::{Chain, ChainAnswer, ChainOverrides, GatewayMode, Protocol, ProxyDefaults, ServiceDefaults, show};
 use crate::tree::{self, DEFAULT, Tree};
 
-/// The options of a chain for a caller that needs no certificates. Servers of earlier releases ignore them.
+/// The options of a chain for a caller that needs no certificates. Servers of release 0.1.3 ignore them.
 pub(crate) const WITHOUT_MESH: &str = r#"{"WithoutMesh":true}"#;
 
 /// What other entries have to agree with.

@@ -62,7 +62,7 @@ impl Acl {
 /// Without copies, the primary's policies decide, and an explanation from this state would be wrong.
 fn require_copies(state: &State, grants: &Grants) -> Result<(), Refusal> {
     const LACKING: &str = "this datacenter has no copy of the token's policies yet; ask the primary datacenter";
-    if has_copies(state, grants) { Ok(()) } else { Err(Refusal::Other(LACKING.to_owned())) }
+    if has_copies(state, grants) { Ok(()) } else { Err(Refusal::Failed(LACKING.to_owned())) }
 }
 
 fn without_rules(is_allowed: bool, reason: &str) -> Explanation {

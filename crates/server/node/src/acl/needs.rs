@@ -129,7 +129,7 @@ impl Acl {
     /// Refuses in a secondary datacenter that has no copy of the intentions yet.
     pub(crate) fn require_intentions(&self) -> Decision {
         const REASON: &str = "the primary's intentions have not arrived here; see quorate operator datacenters";
-        if self.lacks_intentions() { Err(Refusal::Other(REASON.to_owned())) } else { Ok(()) }
+        if self.lacks_intentions() { Err(Refusal::Failed(REASON.to_owned())) } else { Ok(()) }
     }
 
     /// Checks a write on the current state. Its request was admitted, but perhaps on an earlier one.

@@ -65,14 +65,14 @@ impl AclWriter {
             AclRequest::Delete(AclId::Token(accessor))
                 if permissions.accessor() == Some(accessor) && permissions.caller().token().is_some() =>
             {
-                Err(Refusal::Other("Deletion of the request's authorization token is not permitted".to_owned()))
+                Err(Refusal::Rejected("Deletion of the request's authorization token is not permitted".to_owned()))
             }
             AclRequest::Delete(AclId::Token(accessor)) if let Some(node) = self.joined_node(accessor) => {
-                Err(Refusal::Other(format!(
+                Err(Refusal::Rejected(format!(
                     "this is the token of the node {node:?}; `quorate cluster remove` shuts that out"
                 )))
             }
-            AclRequest::Delete(AclId::Token(id)) if self.is_only_a_secret(id) => Err(Refusal::Other(
+            AclRequest::Delete(AclId::Token(id)) if self.is_only_a_secret(id) => Err(Refusal::Rejected(
                 "Nothing was deleted: this is the SecretID of a token; give its AccessorID".to_owned(),
             )),
             AclRequest::Delete(id) => commit(leader, AclOperation::Delete(id)).await,
@@ -100,10 +100,10 @@ impl AclWriter {
     async fn bootstrap(&self, leader: Leading<'_>, secret: Secret) -> Written {
         let is_repeated = self.store.published().bootstrapped().is_some();
         let reset = if is_repeated { self.reset_index().await } else { None };
-        let refused = |reason| if reset.is_none() { Refusal::denied(reason) } else { Refusal::Other(reason) };
+        let refused = |reason| if reset.is_none() { Refusal::denied(reason) } else { Refusal::Rejected(reason) };
         self.store.published().check_bootstrap(reset).map_err(refused)?;
         if !secret.exposed.is_empty() {
-            validate::chosen_id("SecretID", &secret.exposed).map_err(Refusal::Other)?;
+            validate::chosen_id("SecretID", &secret.exposed).map_err(Refusal::Rejected)?;
         }
         let token = self.acl.management_token(secret, "Bootstrap Token (Global Management)");
         let written = commit(leader, AclOperation::Bootstrap(token, reset)).await?;
@@ -139,15 +139,15 @@ impl AclWriter {
         token.created_ns = fresh.created_ns;
         match token.accessor.is_nil() {
             true => token.accessor = fresh.accessor,
-            false => validate::chosen_id("AccessorID", &token.accessor.to_string()).map_err(Refusal::Other)?,
+            false => validate::chosen_id("AccessorID", &token.accessor.to_string()).map_err(Refusal::Rejected)?,
         }
         match &*token.secret.exposed {
             "" => token.secret = fresh.secret,
-            chosen => validate::chosen_id("SecretID", chosen).map_err(Refusal::Other)?,
+            chosen => validate::chosen_id("SecretID", chosen).map_err(Refusal::Rejected)?,
         }
-        validate::expiry(&mut token, ttl_ns).map_err(Refusal::Other)?;
+        validate::expiry(&mut token, ttl_ns).map_err(Refusal::Rejected)?;
         if !token.auth_method.is_empty() {
-            return Err(Refusal::Other("AuthMethod field is disallowed outside of login".to_owned()));
+            return Err(Refusal::Rejected("AuthMethod field is disallowed outside of login".to_owned()));
         }
         commit(leader, self.checked(AclOperation::Create(AclEntry::Token(token.into()))).await?).await
     }
@@ -162,7 +162,7 @@ impl AclWriter {
             _ => return Err(Refusal::unknown_token()),
         };
         if !original.auth_method.is_empty() {
-            return Err(Refusal::Other("Cannot clone a token created from an auth method".to_owned()));
+            return Err(Refusal::Rejected("Cannot clone a token created from an auth method".to_owned()));
         }
         let description = if description.is_empty() { original.description.clone() } else { description };
         self.create_token(
@@ -211,12 +211,12 @@ impl AclWriter {
             state
                 .check_no_placeholders(grants)
                 .and_then(|()| validate::links(grants, &state))
-                .map_err(Refusal::Other)?;
+                .map_err(Refusal::Rejected)?;
         }
         let is_long = matches!(operation, Create(AclEntry::Policy(_)) | Update(AclEntry::Policy(_)));
         let check = move || {
             if let Create(entry) | Update(entry) = &mut operation {
-                validate::entry(entry).map_err(Refusal::Other)?;
+                validate::entry(entry).map_err(Refusal::Rejected)?;
             }
             Ok(operation)
         };

@@ -81,13 +81,13 @@ impl Doctor {
         }
         let denial = others.into_iter().find_map(|answer| answer.err()?.into_denial());
         let unrecorded = "no server has recorded the backup; that needs one that is up";
-        Err(denial.unwrap_or_else(|| Refusal::Other(unrecorded.to_owned())))
+        Err(denial.unwrap_or_else(|| Refusal::Failed(unrecorded.to_owned())))
     }
 
     /// Records a backup on this server.
     pub(super) async fn record_backup(&self) -> Result<(), Refusal> {
         if !self.role.is_server() {
-            return Err(Refusal::Other("only servers record backups".to_owned()));
+            return Err(Refusal::Invalid("only servers record backups".to_owned()));
         }
         let host = &self.local.host;
         let directory = self.setup()?.directory.clone();

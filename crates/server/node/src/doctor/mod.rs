@@ -187,6 +187,6 @@ impl Doctor {
     }
 
     fn setup(&self) -> Result<&AgentSetup, Refusal> {
-        self.setup.get().ok_or_else(|| Refusal::Other("the agent is still starting".to_owned()))
+        self.setup.get().ok_or_else(|| Refusal::Failed("the agent is still starting".to_owned()))
     }
 }

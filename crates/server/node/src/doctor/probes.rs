@@ -47,7 +47,7 @@ impl Doctor {
 
     async fn path_to_agent(&self, name: Option<&str>) -> Result<Option<Path>, Refusal> {
         let Some(agent) = name.and_then(|name| self.gossip.as_ref()?.member(name)) else { return Ok(None) };
-        let busy = |_| Refusal::Other(format!("it is already probing {AGENTS_MAX} client agents"));
+        let busy = |_| Refusal::Failed(format!("it is already probing {AGENTS_MAX} client agents"));
         let _permit = self.agent_probes.try_acquire().map_err(busy)?;
         Ok(self.path_to(&Member::from(&agent)).await)
     }

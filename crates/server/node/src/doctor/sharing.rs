@@ -27,7 +27,7 @@ impl<T: Send + Sync + 'static> Shared<T> {
     pub(super) async fn get(&self, host: &Host, work: BoxFuture<'static, (T, Instant)>) -> Result<Arc<T>, Refusal> {
         let mut slot = self.current_or_start(host, work);
         let result = slot.wait_for(Option::is_some).await.ok().and_then(|result| result.clone());
-        result.map(|(value, _)| value).ok_or_else(|| Refusal::Other("the examination was interrupted".to_owned()))
+        result.map(|(value, _)| value).ok_or_else(|| Refusal::Failed("the examination was interrupted".to_owned()))
     }
 
     fn current_or_start(&self, host: &Host, work: BoxFuture<'static, (T, Instant)>) -> Slot<T> {

@@ -145,7 +145,7 @@ impl<'a> Internals<'a> {
         let acl = &self.node().acl;
         let caller = acl.for_remote(acl.tokens.replication());
         if caller.token().is_none() {
-            return Err(Refusal::Other("it has no global token in acl.tokens.replication".to_owned()));
+            return Err(Refusal::Failed("it has no global token in acl.tokens.replication".to_owned()));
         }
         let pull = Pull { feed: Feed::Acls, cursor: None, wants_tokens: acl.replicates_tokens(), wait: Duration::ZERO };
         let link = self.wan().ok_or(Refusal::NoPath)?.link(primary)?;

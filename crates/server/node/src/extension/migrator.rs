@@ -8,17 +8,6 @@ use quorate_protocol::{Archive, Body, Caller, Refusal, Reply};
 
 use crate::node::restore::Restore;
 
-/// Why a step of a migration failed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum MigrationError {
-    /// It is not allowed now, or its epoch is over. The data has not moved.
-    #[error("{0}")]
-    Conflict(String),
-    /// Anything else.
-    #[error(transparent)]
-    Refused(#[from] Refusal),
-}
-
 /// The only way to a [`Migrator`].
 pub trait Migrations: Send + Sync + 'static {
     /// Refuses unless this is a server that takes part in a migration, and the caller may direct it.
@@ -35,7 +24,7 @@ pub trait Migrator: Send + Sync {
     fn overview(&self) -> BoxFuture<'_, Result<Overview, Refusal>>;
 
     /// Begins the next epoch, and returns it.
-    fn advance(&self, advance: Advance) -> BoxFuture<'_, Result<u64, MigrationError>>;
+    fn advance(&self, advance: Advance) -> BoxFuture<'_, Result<u64, Refusal>>;
 
     /// What a server says about itself. Its contents are reported only if its cluster fits this one.
     fn examine(&self, server: SocketAddr, depth: Depth) -> BoxFuture<'static, Finding>;
@@ -55,8 +44,8 @@ pub trait Migrator: Send + Sync {
 
     /// Uploads the state to the other side's leader and sends the agents there. Returns the new epoch. The work goes on
     /// if the result is dropped, so that a command that dies leaves no upload unconfirmed.
-    fn hand_back(&self, epoch: u64, leader: SocketAddr) -> BoxFuture<'static, Result<u64, MigrationError>>;
+    fn hand_back(&self, epoch: u64, leader: SocketAddr) -> BoxFuture<'static, Result<u64, Refusal>>;
 
     /// Gives up the way back, unless this epoch is over.
-    fn finish(&self, epoch: u64) -> BoxFuture<'_, Result<(), MigrationError>>;
+    fn finish(&self, epoch: u64) -> BoxFuture<'_, Result<(), Refusal>>;
 }

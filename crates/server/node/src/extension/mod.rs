@@ -19,7 +19,7 @@ mod migrator;
 pub use quorate_consensus::Member as RaftMember;
 
 pub use self::internals::Internals;
-pub use self::migrator::{MigrationError, Migrations, Migrator};
+pub use self::migrator::{Migrations, Migrator};
 pub use crate::acl::{TokenAuthority, has_copies};
 pub use crate::certificates::enrolment::FallbackRegistrar;
 pub use crate::federation::wan::Rules as WanRules;

@@ -41,7 +41,7 @@ impl Datacenters {
         }
         let own = self.store.published().federation().filter(|it| !it.has_removed(&self.local.datacenter)).cloned();
         own.ok_or_else(|| {
-            Refusal::Other(
+            Refusal::Conflict(
                 "this datacenter is not in a federation: it has not joined one, was removed, or a \
                  server's retry_join_wan has not answered yet"
                     .to_owned(),
@@ -57,7 +57,7 @@ impl Datacenters {
                 self.amend_in_primary(&old, caller, amendment).await?;
                 break;
             }
-            if self.commit(self.amended(&old, amendment).map_err(Refusal::Other)?, wait).await? {
+            if self.commit(self.amended(&old, amendment)?, wait).await? {
                 break;
             }
         }
@@ -69,7 +69,7 @@ impl Datacenters {
         let deadline = Instant::now() + HANDOVER;
         while let Some(Member { name, .. }) = self.wan()?.not_announcing(id).pop() {
             if Instant::now() >= deadline {
-                return Err(Refusal::Other(format!(
+                return Err(Refusal::Failed(format!(
                     "{name:?} has not heard of the merge yet; run this again when it is back"
                 )));
             }
@@ -81,7 +81,7 @@ impl Datacenters {
     async fn amend_in_primary(&self, old: &Federation, caller: &Caller, amendment: &Amendment) -> Result<(), Refusal> {
         let link = self.wan()?.link(&old.primary)?;
         if link.is_adapted() {
-            return Err(Refusal::Other(format!("the primary {:?} runs Consul; migrate it first", old.primary)));
+            return Err(Refusal::Conflict(format!("the primary {:?} runs Consul; migrate it first", old.primary)));
         }
         // A datacenter that doesn't know yet that it is the primary would send it back.
         if link.state() == LinkState::Up
@@ -111,39 +111,40 @@ impl Datacenters {
         }
     }
 
-    fn amended(&self, old: &Federation, amendment: &Amendment) -> Result<Federation, String> {
+    fn amended(&self, old: &Federation, amendment: &Amendment) -> Result<Federation, Refusal> {
         if let Some(successor) = &old.successor {
-            return Err(format!(
+            return Err(Refusal::Conflict(format!(
                 "the primary is moving to {successor:?}; wait for that, or end it with promote -force"
-            ));
+            )));
         }
         self.check_suits_consul(amendment)?;
         let exists = |name: &str| match !old.datacenters.iter().any(|it| it == name) && self.lacks(name) {
-            true => Err(format!("there is no datacenter {name:?}")),
+            true => Err(Refusal::NotFound(format!("there is no datacenter {name:?}"))),
             false => Ok(()),
         };
-        let mut new = Federation { revision: old.revision.checked_add(1).ok_or("this epoch is full")?, ..old.clone() };
+        let revision = old.revision.checked_add(1).ok_or_else(|| Refusal::Conflict("this epoch is full".to_owned()))?;
+        let mut new = Federation { revision, ..old.clone() };
         match amendment {
             Amendment::HandOver(name) => {
                 exists(name)?;
                 if self.acl.config().is_some() && self.acl.tokens.replication().token().is_none() {
-                    return Err(format!(
+                    return Err(Refusal::Conflict(format!(
                         "{:?} could not replicate afterwards; set acl.tokens.replication on its servers first",
                         old.primary
-                    ));
+                    )));
                 }
                 new.successor = Some(name.clone()).filter(|name| *name != old.primary);
             }
             Amendment::Remove(name) if old.has_removed(name) => {}
             Amendment::Remove(name) => exists(name).and_then(|()| remove(&mut new, name))?,
             Amendment::Readmit(name) if !old.has_removed(name) => {
-                return Err(format!("datacenter {name:?} was not removed"));
+                return Err(Refusal::Conflict(format!("datacenter {name:?} was not removed")));
             }
             Amendment::Readmit(name) => new.removed.retain(|removed| removed != name),
             Amendment::Replicate(owned) if old.prefixes.contains(owned) => {}
             Amendment::Replicate(owned) => exists(&owned.owner).and_then(|()| replicate(&mut new, owned))?,
             Amendment::StopReplicating(prefix) if old.owner_of(prefix).is_none() => {
-                return Err("this prefix is not replicated".to_owned());
+                return Err(Refusal::NotFound("this prefix is not replicated".to_owned()));
             }
             Amendment::StopReplicating(prefix) => new.prefixes.retain(|owned| owned.prefix != *prefix),
             Amendment::Merge(id) => new.merges_into = Some(*id).filter(|id| *id != old.id),
@@ -152,7 +153,7 @@ impl Datacenters {
     }
 
     /// Consul's datacenters know nothing of the record, so no change may depend on them.
-    fn check_suits_consul(&self, amendment: &Amendment) -> Result<(), String> {
+    fn check_suits_consul(&self, amendment: &Amendment) -> Result<(), Refusal> {
         for link in self.links().iter().filter(|link| link.is_adapted()) {
             let consequence = match amendment {
                 Amendment::HandOver(_) => "which would not follow a new primary; migrate it first",
@@ -162,7 +163,7 @@ impl Datacenters {
                 }
                 _ => continue,
             };
-            return Err(format!("{:?} runs Consul, {consequence}", link.datacenter));
+            return Err(Refusal::Conflict(format!("{:?} runs Consul, {consequence}", link.datacenter)));
         }
         Ok(())
     }
@@ -175,15 +176,15 @@ impl Datacenters {
             return Ok(());
         }
         if old.successor.as_deref() != Some(own) {
-            self.check_suits_consul(&Amendment::HandOver(own.to_owned())).map_err(Refusal::Other)?;
+            self.check_suits_consul(&Amendment::HandOver(own.to_owned()))?;
             self.check_can_be_primary(&old)?;
             if !self.local.connect && self.store.published().config_entries_of(Kind::Intentions.word()).next().is_some()
             {
-                return Err(Refusal::Other(format!("{own:?} needs connect.enabled to take over the intentions")));
+                return Err(Refusal::Conflict(format!("{own:?} needs connect.enabled to take over the intentions")));
             }
             for feed in Feed::OF_PRIMARY {
                 if let Some(error) = self.copies.lasting_error(&feed, SPREADING).await {
-                    return Err(Refusal::Other(format!(
+                    return Err(Refusal::Conflict(format!(
                         "{own:?} can't take over without -force while its replication fails: {error}"
                     )));
                 }
@@ -197,7 +198,7 @@ impl Datacenters {
             self.spread().await;
             return Ok(());
         }
-        Err(Refusal::Other("the move has begun but not ended; see quorate operator datacenters".to_owned()))
+        Err(Refusal::Failed("the move has begun but not ended; see quorate operator datacenters".to_owned()))
     }
 
     pub(super) async fn force_promote(&self, wait: LeaderWait) -> Result<(), Refusal> {
@@ -207,7 +208,7 @@ impl Datacenters {
             return Ok(());
         }
         if self.is_up(&old.primary) && self.wan()?.link(&old.primary)?.is_adapted() {
-            return Err(Refusal::Other(format!(
+            return Err(Refusal::Conflict(format!(
                 "{:?} runs Consul, which would go on as a second primary; migrate it, or stop its servers",
                 old.primary
             )));
@@ -256,19 +257,21 @@ impl Datacenters {
         if !has_acls || follows && has_tokens {
             return Ok(());
         }
-        Err(Refusal::Other(format!(
+        Err(Refusal::Conflict(format!(
             "{own:?} has no copy of the primary's tokens; it needs primary_datacenter, acl.enable_token_replication \
              and a replication token"
         )))
     }
 }
 
-fn remove(federation: &mut Federation, name: &str) -> Result<(), String> {
+fn remove(federation: &mut Federation, name: &str) -> Result<(), Refusal> {
     if name == federation.primary {
-        return Err(format!("{name:?} is the primary; promote a different datacenter first"));
+        return Err(Refusal::Conflict(format!("{name:?} is the primary; promote a different datacenter first")));
     }
     if federation.removed.len() >= REMOVED_MAX {
-        return Err(format!("{REMOVED_MAX} datacenters were removed, which is the limit; readmit some"));
+        return Err(Refusal::Conflict(format!(
+            "{REMOVED_MAX} datacenters were removed, which is the limit; readmit some"
+        )));
     }
     federation.removed.push(name.to_owned());
     federation.datacenters.retain(|other| other != name);
@@ -276,22 +279,22 @@ fn remove(federation: &mut Federation, name: &str) -> Result<(), String> {
     Ok(())
 }
 
-fn replicate(federation: &mut Federation, owned: &OwnedPrefix) -> Result<(), String> {
+fn replicate(federation: &mut Federation, owned: &OwnedPrefix) -> Result<(), Refusal> {
     let prefix = owned.prefix.as_bytes();
     if !(1..=PREFIX_BYTES_MAX).contains(&prefix.len()) {
-        return Err(format!("a replicated prefix has 1 to {PREFIX_BYTES_MAX} bytes"));
+        return Err(Refusal::Invalid(format!("a replicated prefix has 1 to {PREFIX_BYTES_MAX} bytes")));
     }
     let overlaps = |other: &&OwnedPrefix| {
         other.prefix.as_bytes().starts_with(prefix) || prefix.starts_with(other.prefix.as_bytes())
     };
     if let Some(OwnedPrefix { prefix, owner }) = federation.prefixes.iter().find(overlaps) {
-        return Err(format!(
+        return Err(Refusal::Conflict(format!(
             "it overlaps {:?}, which is replicated from {owner:?}; stop that first",
             String::from_utf8_lossy(prefix.as_bytes())
-        ));
+        )));
     }
     if federation.prefixes.len() >= PREFIXES_MAX {
-        return Err(format!("{PREFIXES_MAX} prefixes are replicated, which is the limit"));
+        return Err(Refusal::Conflict(format!("{PREFIXES_MAX} prefixes are replicated, which is the limit")));
     }
     federation.prefixes.push(owned.clone());
     Ok(())

@@ -50,13 +50,13 @@ impl Datacenters {
     fn is_global(&self, request: &Request) -> Result<bool, Refusal> {
         let state = self.store.published();
         let replicates = self.acl.replicates_tokens();
-        let local_or = |reason: &str| if replicates { Ok(false) } else { Err(Refusal::Other(reason.to_owned())) };
+        let local_or = |reason: &str| if replicates { Ok(false) } else { Err(Refusal::Rejected(reason.to_owned())) };
         let logins = || local_or("Token replication is required for auth methods to function");
         let is_global = |token: Option<&Arc<Token>>| token.is_none_or(|token| !token.is_local);
         let lacks_tokens = !replicates || state.token(ANONYMOUS_TOKEN).is_none();
         match &request.body {
             Body::Acl(change) => match change {
-                AclRequest::Bootstrap(_) => Err(Refusal::Other(Refusal::AclsDisabled.to_string())),
+                AclRequest::Bootstrap(_) => Err(Refusal::Rejected(Refusal::AclsDisabled.to_string())),
                 AclRequest::CreateToken(token, _) | AclRequest::Write(AclEntry::Token(token)) if token.is_local => {
                     local_or("Local tokens are disabled")
                 }
@@ -165,5 +165,7 @@ impl Datacenters {
 }
 
 fn only_in_primary() -> Refusal {
-    Refusal::Other("Invalid Auth Method: TokenLocality 'global' can only be used in the primary datacenter".to_owned())
+    Refusal::Rejected(
+        "Invalid Auth Method: TokenLocality 'global' can only be used in the primary datacenter".to_owned(),
+    )
 }

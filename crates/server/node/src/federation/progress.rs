@@ -93,11 +93,11 @@ impl Copies {
             })
         });
         if !is_held {
-            return Err(Refusal::Other(
+            return Err(Refusal::Conflict(
                 "that copy is not waiting for consent in this datacenter; name its own with -datacenter".to_owned(),
             ));
         }
-        self.lasting_error(feed, ACCEPT_WAIT).await.map_or(Ok(()), |error| Err(Refusal::Other(error)))
+        self.lasting_error(feed, ACCEPT_WAIT).await.map_or(Ok(()), |error| Err(Refusal::Failed(error)))
     }
 }
 

@@ -170,7 +170,7 @@ impl Replicator<'_> {
     async fn round(&mut self) -> Result<Cursor, Refusal> {
         let caller = self.caller();
         if self.pull.feed == Feed::Acls && caller.token().is_none() {
-            return Err(Refusal::Other("the leader has no global token in acl.tokens.replication".to_owned()));
+            return Err(Refusal::Failed("the leader has no global token in acl.tokens.replication".to_owned()));
         }
         let link = self.node.wan()?.link(&self.source)?;
         self.node.store.published().federation().ok_or(Refusal::NotPrimary)?;
@@ -257,7 +257,7 @@ impl Replicator<'_> {
         if may_go_on {
             return Ok(());
         }
-        Err(Refusal::Other(format!(
+        Err(Refusal::Failed(format!(
             "waiting for consent: replication would delete or overwrite {} of this datacenter's entries; see \
              quorate operator datacenters accept",
             conflicts.len()
@@ -291,7 +291,7 @@ impl Replicator<'_> {
                 Response::Flag(true) if rest.is_empty() => break,
                 Response::Flag(true) => {}
                 Response::Refused(refusal) => return Err(refusal.into()),
-                _ => return Err(Refusal::Other("the data here changed while it was being copied".to_owned())),
+                _ => return Err(Refusal::Failed("the data here changed while it was being copied".to_owned())),
             }
         }
         Ok(())

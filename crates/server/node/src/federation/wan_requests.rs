@@ -36,7 +36,7 @@ impl Datacenters {
             PoolRequest::Keys { .. } if wan.is_removed() => return Err(Refusal::NoPath),
             PoolRequest::Join(_) => {
                 self.pool.ask_in(&wan.gossip(), permissions, request).await.map_err(|refusal| match wan.is_removed() {
-                    true => Refusal::Other(format!(
+                    true => Refusal::Rejected(format!(
                         "this datacenter was removed; run quorate operator datacenters readmit \
                      in the federation ({refusal})"
                     )),

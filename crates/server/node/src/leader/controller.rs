@@ -65,7 +65,7 @@ impl LeaderState {
         self.role.lead(wait).await?;
         let Some(controller) = self.controller() else {
             let leader = self.local.name();
-            return Err(Refusal::Other(format!(
+            return Err(Refusal::Failed(format!(
                 "failover is not configured on the leader, {leader}; give every server the same failover block"
             )));
         };
@@ -79,7 +79,7 @@ pub(crate) async fn within_answer_time<T>(answer: impl Future<Output = T>) -> Re
 }
 
 fn late() -> Refusal {
-    Refusal::Other(format!(
+    Refusal::Failed(format!(
         "the leader's failover controller did not answer within {ANSWER_TIME_MAX:?}; it may still do what was asked"
     ))
 }

@@ -25,7 +25,7 @@ impl LeaderState {
         };
         changed.map_err(|error| match error {
             ChangeError::NotLeader { leader: Some(leader) } => ReadError::NotLeader { leader }.into(),
-            error => Refusal::Other(error.to_string()),
+            error => Refusal::Rejected(error.to_string()),
         })
     }
 }

@@ -43,7 +43,7 @@ pub(crate) async fn serve_pull(node: &Arc<Node>, request: &[u8], from: Asker) ->
         Ok((request, format)) if stream_kind(&request.body) == Some(PAGES) => {
             (serve_from(node, request, from).await, format)
         }
-        Ok((_, format)) => (Err(Refusal::Other("only a pull is answered in pages".to_owned())), format),
+        Ok((_, format)) => (Err(Refusal::Invalid("only a pull is answered in pages".to_owned())), format),
         Err(refusal) => (Err(refusal), FORMAT_BASELINE),
     }
 }
@@ -53,7 +53,7 @@ pub(crate) async fn serve_bytes(node: &Arc<Node>, request: &[u8], from: Asker, d
     // With a refusal for an answer, the sender doesn't try the other servers.
     contain(pin!(answer_bytes(node, request, from, datacenter)))
         .await
-        .unwrap_or_else(|panicked| message::encode_reply(&Err(Refusal::Other(panicked.to_string())), FORMAT_BASELINE))
+        .unwrap_or_else(|panicked| message::encode_reply(&Err(Refusal::Failed(panicked.to_string())), FORMAT_BASELINE))
 }
 
 async fn answer_bytes(node: &Arc<Node>, request: &[u8], from: Asker, datacenter: &str) -> Bytes {
@@ -88,7 +88,7 @@ pub(crate) async fn serve_archive(
     let (request, format) = match read_request(request, from) {
         Ok(read) if stream_kind(&read.0.body) == Some(ARCHIVE) => read,
         Ok((_, format)) => {
-            let refusal = Refusal::Other("only a snapshot is answered with an archive".to_owned());
+            let refusal = Refusal::Invalid("only a snapshot is answered with an archive".to_owned());
             return (message::encode_reply(&Err(refusal), format), None);
         }
         Err(refusal) => return (message::encode_reply(&Err(refusal), FORMAT_BASELINE), None),
@@ -110,7 +110,7 @@ pub(crate) async fn serve_archive(
 pub(crate) fn read_request(bytes: &[u8], from: Asker) -> Result<(Request, Format), Refusal> {
     let read = message::decode_request(bytes);
     let (mut request, format) =
-        read.map_err(|error| Refusal::Other(format!("a node sent a request that can't be read: {error}")))?;
+        read.map_err(|error| Refusal::Failed(format!("a node sent a request that can't be read: {error}")))?;
     let is_heartbeat = matches!(&request.body, Body::Federation(it) if matches!(**it, FederationRequest::Heartbeat(_)));
     request.client = match from {
         Asker::Server => return Ok((request, format)),

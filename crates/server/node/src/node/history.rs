@@ -123,8 +123,9 @@ impl Node {
                 self.change_history(permissions, Operation::Undo(request.undo, report.possible), wait).await?
             }
             Planned::Config(revert) => {
-                if !self.config_writer.revert(permissions, revert, wait).await?.is_done {
-                    return Err(Refusal::Other("the entry has just changed, so nothing was undone".to_owned()).into());
+                let reverted = self.config_writer.revert(permissions, revert, wait).await;
+                if !reverted.map_err(|refusal| refusal.rejected_as(Refusal::Invalid))?.is_done {
+                    return Err(Refusal::Failed("the entry has just changed, so nothing was undone".to_owned()).into());
                 }
             }
         }
@@ -138,7 +139,6 @@ impl Node {
         Ok(report)
     }
 
-    /// Unlike other writes, these never finalize an upgrade: there is nothing to change before the history has begun.
     async fn change_history(
         &self,
         permissions: &Permissions,
@@ -146,7 +146,6 @@ impl Node {
         wait: LeaderWait,
     ) -> Result<(), Failure> {
         let leader = self.role.lead(wait).await.map_err(Refusal::from)?;
-        history::of(&self.store.published())?;
         leader.by(permissions.author()).commit(&StateOperation::History(operation.into())).await?;
         Ok(())
     }

@@ -348,12 +348,12 @@ fn unreachable(is_write: bool) -> Failure {
 /// Decodes a reply, a long one on another thread.
 pub(crate) async fn decode(host: &Host, answer: Bytes) -> Result<Reply, Refusal> {
     let is_long = answer.len() > LONG_BYTES;
-    let read = move || message::decode_reply(&answer).unwrap_or_else(|error| Err(Refusal::Other(error.to_string())));
+    let read = move || message::decode_reply(&answer).unwrap_or_else(|error| Err(Refusal::Failed(error.to_string())));
     if !is_long {
         return read();
     }
     // The request was carried out, so this must not be a refusal that is retried.
-    let stopped = || Err(Refusal::Other("this agent stopped before it could read the server's answer".to_owned()));
+    let stopped = || Err(Refusal::Failed("this agent stopped before it could read the server's answer".to_owned()));
     host.offload(read).await.unwrap_or_else(stopped)
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The pages are the messages of one stream, each after its length. They come from one state of the source, and a
 //! stream is complete or an error, so the replica still sees a whole delta or none. Each page is an ordinary reply with
-//! a part of the delta's lists. A server that doesn't know such streams refuses them, and is asked for one message.
+//! a part of the delta's lists.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use quorate_protocol::{Delta, FederationReply, Refusal, Reply, bytes_of};
 use quorate_state::{Change, Format};
 use tokio::time::{Instant, timeout};
 
-use crate::routing::calls::{PAGES, REQUEST, broken, take_reply, with_length};
+use crate::routing::calls::{PAGES, broken, take_reply, with_length};
 use crate::routing::decode;
 
 /// Roughly how many bytes go into a page or a log entry: few enough to let other work through in between.
@@ -106,16 +106,9 @@ pub(crate) async fn fetch(
     request: Bytes,
     silence_max: Duration,
 ) -> Result<Result<Reply, Refusal>, CallError> {
-    let call =
-        |kind, limit| Call { kind, is_urgent: false, deadline: Instant::now() + limit, request: request.clone() };
-    let stream = endpoint.stream(target, call(PAGES, STREAM_TIMEOUT)).await?;
-    match (PageReader { stream, arrived: BytesMut::new(), silence_max }).read_all(host).await {
-        Err(CallError::Refused(quorate_peer::Refusal::Refused(_))) => {
-            let answer = endpoint.call(target, call(REQUEST, silence_max)).await?;
-            Ok(decode(host, answer).await)
-        }
-        read => read,
-    }
+    let call = Call { kind: PAGES, is_urgent: false, deadline: Instant::now() + STREAM_TIMEOUT, request };
+    let stream = endpoint.stream(target, call).await?;
+    PageReader { stream, arrived: BytesMut::new(), silence_max }.read_all(host).await
 }
 
 struct PageReader {

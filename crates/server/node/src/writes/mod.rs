@@ -43,13 +43,13 @@ impl Writes {
         proposal: &Proposal,
         wait: LeaderWait,
     ) -> Result<Response, Refusal> {
-        validate::operation(&proposal.operation).map_err(Refusal::Other)?;
+        validate::operation(&proposal.operation).map_err(Refusal::Rejected)?;
         let Proposal { operation, term, .. } = proposal;
         if let Operation::Key(operation) = operation
             && targets::is_doubtful_key(operation)
         {
             self.role.ready(Consistency::Default, wait).await?;
-            targets::check_key(operation, &self.store.published()).map_err(Refusal::Other)?;
+            targets::check_key(operation, &self.store.published()).map_err(Refusal::Rejected)?;
         }
         let mut retries = 0..RETRIES_MAX;
         loop {
@@ -81,7 +81,7 @@ impl Writes {
         {
             return Err(Refusal::Denied(Denial::Other(denied.reason)));
         }
-        txn.operations.iter().try_for_each(validate::step).map_err(Refusal::Other)?;
+        txn.operations.iter().try_for_each(validate::step).map_err(Refusal::Rejected)?;
         self.role.lead(wait).await?;
         let now_ms = self.role.require_server()?.timestamp()?.now_ms;
         let state = self.store.snapshot();
@@ -111,7 +111,7 @@ impl Writes {
             Ok(authorised) => authorised,
             Err(denied) => return Ok(denied),
         };
-        txn.operations.iter().try_for_each(validate::step).map_err(Refusal::Other)?;
+        txn.operations.iter().try_for_each(validate::step).map_err(Refusal::Rejected)?;
         if !txn.writes {
             let freshness = self.role.ready(txn.consistency, wait).await?;
             if !txn.may_read_much() {

@@ -21,12 +21,14 @@ mod reply;
 mod request;
 
 use bytes::Bytes;
+use quorate_state::FORMAT_OF_REFUSAL_KINDS;
 
 use crate::codec::wire::{Malformed, NeedsNewerFormat, Reader, Wire, Writer, tagged};
 use crate::codec::{FORMAT_BASELINE, FORMAT_NEWEST, Format, known};
 use crate::error::Refusal;
 use crate::query::Query;
 use crate::request::{Reply, Request};
+use crate::upgrade;
 
 /// The version of everything in a message except its values. There is only one so far.
 const MESSAGE_VERSION: u8 = 1;
@@ -52,7 +54,7 @@ impl From<Unsendable> for Refusal {
     fn from(error: Unsendable) -> Self {
         match error {
             Unsendable::NeedsNewerFormat(lack) => lack.into(),
-            Unsendable::TooLong { .. } => Self::Other(error.to_string()),
+            Unsendable::TooLong { .. } => Self::Rejected(error.to_string()),
         }
     }
 }
@@ -75,21 +77,28 @@ pub fn encode_reply(reply: &Result<Reply, Refusal>, format: Format) -> Bytes {
     let refusal = match reply {
         Ok(reply) => match encode(format, |out| tagged(REPLY, reply, out)) {
             Ok(bytes) => return bytes,
-            Err(error) => Refusal::Unsendable(format!("{}: {error}", refusal::UNSENDABLE)),
+            Err(error) => {
+                &Refusal::Unsendable(format!("the leader's answer can't be sent to the server that asked: {error}"))
+            }
         },
-        Err(refusal) => refusal.clone(),
+        Err(refusal) => refusal,
     };
+    let put = if format >= FORMAT_OF_REFUSAL_KINDS { Refusal::put } else { upgrade::refusals::put };
     // An error is short, and every format can express at least its text.
-    let encoded = |refusal: &Refusal| encode(format, |out| tagged(REFUSAL, refusal, out));
-    encoded(&refusal).or_else(|_| encoded(&Refusal::Other(refusal.to_string()))).unwrap_or_default()
+    let encoded = encode(format, |out| {
+        out.push(REFUSAL);
+        put(refusal, out);
+    });
+    encoded.unwrap_or_default()
 }
 
 /// Decodes a reply.
 pub fn decode_reply(bytes: &[u8]) -> Result<Result<Reply, Refusal>, Malformed> {
-    let (mut reader, _) = begin(bytes)?;
+    let (mut reader, format) = begin(bytes)?;
     match reader.byte()? {
         REPLY => Ok(Ok(reader.last()?)),
-        REFUSAL => Ok(Err(reader.last()?)),
+        REFUSAL if format >= FORMAT_OF_REFUSAL_KINDS => Ok(Err(reader.last()?)),
+        REFUSAL => Ok(Err(upgrade::refusals::take(reader)?)),
         tag => Err(Malformed::Tag(tag)),
     }
 }

@@ -1,7 +1,4 @@
 //! The layout of errors.
-//!
-//! Some kinds of [`Refusal`] have no tag of their own, because released nodes expect them as plain text. This is the
-//! one place that recognizes them by their words.
 
 use quorate_base::account::NoRoom;
 use quorate_consensus::{Outcome, ProposeError};
@@ -9,87 +6,36 @@ use quorate_state::Refusal as StateRefusal;
 
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, tagged, wire_enum, wire_field, wire_struct};
 use crate::error::{Busy, Denial, RateLimited, ReadError, Refusal, TooManyWatches};
-use crate::permissions::UNCONFIRMED;
 
-/// How [`Refusal::Unsendable`] begins.
-pub(super) const UNSENDABLE: &str = "the leader's answer can't be sent to the server that asked";
-
-impl Refusal {
-    /// The refusal that another node, or a Consul server, has sent as text.
-    pub fn from_text(text: String) -> Self {
-        let fixed = [
-            Self::ConnectDisabled,
-            Self::RateLimited(RateLimited::RetryElsewhere),
-            Self::RateLimited(RateLimited::RetryLater),
-        ];
-        match fixed.into_iter().find(|refusal| refusal.to_string() == text) {
-            Some(refusal) => refusal,
-            None if text.starts_with("this needs format ") => Self::NeedsNewerFormat(text),
-            None if text.starts_with("Unknown ") => Self::NothingToRemove(text),
-            None if text.starts_with(UNSENDABLE) => Self::Unsendable(text),
-            None => Self::Other(text),
-        }
-    }
-}
-
-impl Denial {
-    /// The denial that another node, or a Consul server, has sent as text.
-    pub fn from_text(text: String) -> Self {
-        if text == Self::UnknownToken.to_string() {
-            Self::UnknownToken
-        } else if text.contains(&format!("AccessorID '{UNCONFIRMED}'")) {
-            Self::UnconfirmedToken(text)
-        } else {
-            Self::Other(text)
-        }
-    }
-}
-
-impl Wire for Refusal {
-    fn put(&self, out: &mut Writer<'_>) {
-        match self {
-            Self::NoPath => out.push(1),
-            Self::NotWritten(error) => tagged(2, error, out),
-            Self::NotRead(error) => tagged(3, error, out),
-            Self::Filter(text) => tagged(4, text, out),
-            Self::TooCostly(text) => tagged(5, text, out),
-            Self::ConnectDisabled
-            | Self::NeedsNewerFormat(_)
-            | Self::NeedsOwnServers(_)
-            | Self::NothingToRemove(_)
-            | Self::Unsendable(_)
-            | Self::RateLimited(_)
-            | Self::Other(_) => tagged(6, &self.to_string(), out),
-            Self::NoRoom(error) => tagged(7, error, out),
-            Self::Busy(error) => tagged(8, error, out),
-            Self::Denied(denial) => tagged(9, &denial.to_string(), out),
-            Self::AclsDisabled => out.push(10),
-            Self::Remote(text) => tagged(11, text, out),
-            Self::NotPrimary => out.push(12),
-            Self::LinkBusy(text) => tagged(13, text, out),
-        }
-    }
-
-    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(match from.byte()? {
-            1 => Self::NoPath,
-            2 => Self::NotWritten(Wire::take(from)?),
-            3 => Self::NotRead(Wire::take(from)?),
-            4 => Self::Filter(Wire::take(from)?),
-            5 => Self::TooCostly(Wire::take(from)?),
-            6 => Self::from_text(Wire::take(from)?),
-            7 => Self::NoRoom(Wire::take(from)?),
-            8 => Self::Busy(Wire::take(from)?),
-            9 => Self::Denied(Denial::from_text(Wire::take(from)?)),
-            10 => Self::AclsDisabled,
-            11 => Self::Remote(Wire::take(from)?),
-            12 => Self::NotPrimary,
-            13 => Self::LinkBusy(Wire::take(from)?),
-            tag => return Err(Malformed::Tag(tag)),
-        })
-    }
-}
-
+// Older formats have the kinds from 14 on, and those of a denial, only as text: see `upgrade::refusals`.
+wire_enum!(Refusal {
+    1 = NoPath,
+    2 = NotWritten(error),
+    3 = NotRead(error),
+    4 = Filter(text),
+    5 = TooCostly(text),
+    6 = Rejected(text),
+    7 = NoRoom(error),
+    8 = Busy(error),
+    9 = Denied(denial),
+    10 = AclsDisabled,
+    11 = Remote(text),
+    12 = NotPrimary,
+    13 = LinkBusy(text),
+    14 = ConnectDisabled since 21,
+    15 = NeedsNewerFormat(text) since 21,
+    16 = NeedsOwnServers(text) since 21,
+    17 = NothingToRemove(text) since 21,
+    18 = Unsendable(text) since 21,
+    19 = RateLimited(advice) since 21,
+    20 = Invalid(text) since 21,
+    21 = NotFound(text) since 21,
+    22 = Conflict(text) since 21,
+    23 = UnknownField(name) since 21,
+    24 = Failed(text) since 21,
+});
+wire_enum!(Denial { 1 = UnknownToken, 2 = UnconfirmedToken(text), 3 = Other(text) });
+wire_enum!(RateLimited { 1 = RetryElsewhere, 2 = RetryLater, 3 = AtAgent });
 wire_enum!(NoRoom { 1 = InTotal { bytes, limit }, 2 = InShare { bytes, limit } });
 wire_enum!(ReadError { 1 = NoLeader, 2 = NotLeader { leader }, 3 = TooManyWatches(error), 4 = Stopped(reason) });
 wire_struct!(TooManyWatches { limit });

@@ -20,10 +20,7 @@ pub(crate) use holder::applies_in;
 pub use holder::{Holder, rules_of_identities};
 
 use crate::caller::Caller;
-use crate::error::{Denial, Refusal};
-
-/// Consul's accessor for a token that nobody could confirm.
-pub(crate) const UNCONFIRMED: &str = "primary-dc-down";
+use crate::error::{Denial, Refusal, UNCONFIRMED};
 
 /// The gossip tag of a server that says whether it enforces ACLs: `1` or `0`.
 pub const ACLS_TAG: &str = "acls";

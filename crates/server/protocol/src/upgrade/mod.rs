@@ -5,6 +5,7 @@
 
 pub(crate) mod archive;
 mod first_framing;
+pub(crate) mod refusals;
 
 use quorate_state::{FORMAT_BASELINE, FORMAT_NEWEST, Format};
 
@@ -13,6 +14,7 @@ const NEEDED_FOR: [&str; (FORMAT_NEWEST - FORMAT_BASELINE) as usize] = [
     "nothing: dry runs work as soon as all servers read it",
     "joining with tokens",
     "joining of datacenters with tokens, securing a cluster that is in use",
+    "the precise HTTP status of a refusal that comes from a different agent",
 ];
 
 /// The formats of a datacenter.

@@ -52,7 +52,7 @@ pub(crate) async fn service_ca(call: &Call, request: &ServiceCaRequest) -> Resul
             if private_key.0.exposed.is_empty() =>
         {
             let reason = "a client agent can't get a certificate from another datacenter that runs Consul; omit dc, or ask a server";
-            return Err(Refusal::Other(reason.to_owned()).into());
+            return Err(Refusal::NeedsOwnServers(reason.to_owned()).into());
         }
         ServiceCaRequest::SignLeaf { service, private_key, .. } => sign_leaf(call, service, &[], private_key).await?,
         ServiceCaRequest::SignGatewayLeaf { service, hosts, private_key, .. } => {
@@ -76,7 +76,7 @@ async fn sign_leaf(call: &Call, service: &str, hosts: &[String], key: &LocalKey)
 async fn sign_intermediate(call: &Call, key: &LocalKey) -> Result<ServiceCaReply, Error> {
     let (meta, roots) = roots(call, Consistency::Default, None).await?;
     let request =
-        SigningRequest::of_intermediate(&roots.cluster_id).map_err(|error| Refusal::Other(error.to_string()))?;
+        SigningRequest::of_intermediate(&roots.cluster_id).map_err(|error| Refusal::Failed(error.to_string()))?;
     let returned = call.read("ConnectCA.SignIntermediate", Fields::new().with("CSR", signed(&request, key)?)).await?;
     Ok(ServiceCaReply::Signed { chain: returned.value()?.text(), roots_index: meta.index })
 }
@@ -97,5 +97,5 @@ pub(super) async fn sign(call: &Call, request: &SigningRequest, key: &LocalKey) 
 }
 
 pub(super) fn signed(request: &SigningRequest, key: &LocalKey) -> Result<String, Error> {
-    request.sign(&key.0).map_err(|error| Refusal::Other(error.to_string()).into())
+    request.sign(&key.0).map_err(|error| Refusal::Failed(error.to_string()).into())
 }

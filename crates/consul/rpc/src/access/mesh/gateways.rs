@@ -63,7 +63,9 @@ fn briefly(ask: &Ask) -> Option<Wait> {
 /// The call for the address has no index, so this waits for a change of the service's proxies.
 pub(super) async fn virtual_ip(call: &Call, service: &str, ask: &Ask) -> Found {
     if service.is_empty() {
-        return Err(Refusal::Other("Consul's servers can't list virtual IPs; ask a Consul agent".to_owned()).into());
+        return Err(
+            Refusal::NeedsOwnServers("Consul's servers can't list virtual IPs; ask a Consul agent".to_owned()).into()
+        );
     }
     let arguments = Fields::new().with("ServiceName", service);
     let proxies = arguments.clone().with("Connect", true);

@@ -7,7 +7,7 @@ use quorate_protocol::{FilterText, NODE_META_MAX, NodeMeta, Refusal, TAGS_MAX, T
 /// A text that must not be empty. The error calls it `what`.
 pub(super) fn required(arguments: &Value<'_>, name: &str, what: &str) -> Result<Box<str>, Refusal> {
     match field(arguments, name).text() {
-        text if text.is_empty() => Err(Refusal::Other(format!("Must provide {what}"))),
+        text if text.is_empty() => Err(Refusal::Rejected(format!("Must provide {what}"))),
         text => Ok(text.into()),
     }
 }
@@ -40,7 +40,7 @@ pub(super) fn names_peer(arguments: &Value<'_>) -> bool {
 
 pub(super) fn refuse_many(what: &str, count: usize, most: usize) -> Result<(), Refusal> {
     if count > most {
-        return Err(Refusal::Other(format!("{count} {what} were given; the limit is {most}")));
+        return Err(Refusal::Rejected(format!("{count} {what} were given; the limit is {most}")));
     }
     Ok(())
 }

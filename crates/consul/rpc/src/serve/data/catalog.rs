@@ -63,7 +63,7 @@ fn instances_query(arguments: &Value<'_>) -> Result<Query, Refusal> {
     // Only reverse lookups in DNS ask by address.
     let address = address.parse().ok().filter(|_| tags == Tags::default() && meta.is_empty() && filter.is_empty());
     let invalid =
-        || Refusal::Other("ServiceAddress must be an IP address, and can't be combined with filters".to_owned());
+        || Refusal::Rejected("ServiceAddress must be an IP address, and can't be combined with filters".to_owned());
     address.map(Query::InstancesAt).ok_or_else(invalid)
 }
 

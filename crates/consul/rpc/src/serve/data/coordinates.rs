@@ -26,8 +26,8 @@ pub(super) async fn of_node(context: &Context, arguments: &Value<'_>) -> Outcome
 pub(super) async fn update(context: &Context, arguments: &Value<'_>) -> Outcome {
     let report = match read_coordinate(arguments, 0) {
         Some(report) if report.coordinate.is_valid() => report,
-        Some(_) => return Err(Refusal::Other("invalid coordinate".to_owned())),
-        None => return Err(Refusal::Other("incompatible coordinate".to_owned())),
+        Some(_) => return Err(Refusal::Rejected("invalid coordinate".to_owned())),
+        None => return Err(Refusal::Rejected("incompatible coordinate".to_owned())),
     };
     refuse_many("bytes of names", report.node.len() + report.segment.len(), NAMES_BYTES_MAX)?;
     context.send(calls::report_coordinate(report)).await.map(|()| Output::empty())

@@ -49,7 +49,7 @@ pub(super) async fn instances(context: &Context, arguments: &Value<'_>) -> Outco
 pub(super) async fn gateways(context: &Context, arguments: &Value<'_>) -> Outcome {
     let kind = field(arguments, "ServiceKind").text();
     let reach = [Reach::Mesh, Reach::Ingress].into_iter().find(|reach| reach.gateway_kind() == Some(&*kind));
-    let reach = reach.ok_or_else(|| Refusal::Other(format!("{kind:?} is no kind of gateway with services")))?;
+    let reach = reach.ok_or_else(|| Refusal::Rejected(format!("{kind:?} is no kind of gateway with services")))?;
     let service = required(arguments, "ServiceName", "gateway name")?;
     let filter = FilterText::new(format!("Service.Kind == {kind:?}").as_bytes());
     results::ask(context, Query::health(reach, HealthQuery { service, filter, ..HealthQuery::default() })).await

@@ -37,11 +37,13 @@ pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
     let entry = field(arguments, "DirEnt");
     only_fields(entry, ENTRY_FIELDS)?;
     let operation = operation(&verb, entry).ok().filter(|operation| operation.verb.writes());
-    let operation = operation.ok_or_else(|| Refusal::Other(format!("Invalid KVS operation '{verb}'")))?;
+    let operation = operation.ok_or_else(|| Refusal::Rejected(format!("Invalid KVS operation '{verb}'")))?;
     match context.propose(Operation::Key(operation)).await? {
         Response::Flag(held) => Ok(Output::of(held)),
-        Response::Refused(StateRefusal::Invalid(reason)) => Err(Refusal::Other(format!("raft apply failed: {reason}"))),
-        Response::Refused(refusal) => Err(Refusal::Other(refusal.to_string())),
+        Response::Refused(StateRefusal::Invalid(reason)) => {
+            Err(Refusal::Rejected(format!("raft apply failed: {reason}")))
+        }
+        Response::Refused(refusal) => Err(Refusal::Rejected(refusal.to_string())),
         other => Err(unexpected(&other)),
     }
 }

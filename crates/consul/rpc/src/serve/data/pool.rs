@@ -19,9 +19,9 @@ const RELAY_FACTOR_MAX: usize = 5;
 /// The payload repeats the event's name. That copy is dropped, so the name that ACLs allow is the one that agents see.
 pub(super) async fn fire(context: &Context, arguments: &Value<'_>) -> Outcome {
     let payload = field(arguments, "Payload").bytes();
-    check_nested(payload).map_err(Refusal::Other)?;
+    check_nested(payload).map_err(Refusal::Rejected)?;
     let event = from_payload(&field(arguments, "Name").text(), payload);
-    let event = event.map_err(|error| Refusal::Other(format!("the event can't be read: {error}")))?;
+    let event = event.map_err(|error| Refusal::Rejected(format!("the event can't be read: {error}")))?;
     context.send(calls::fire(event)).await.map(|()| Output::empty())
 }
 
@@ -32,7 +32,8 @@ pub(super) async fn keyring(context: &Context, arguments: &Value<'_>) -> Outcome
     let local = match context.send(calls::keys(request.clone(), relay_factor)).await {
         // These go into the pool's report. Any other refusal fails the whole call.
         Err(
-            refusal @ (Refusal::Other(_)
+            refusal @ (Refusal::Rejected(_)
+            | Refusal::Failed(_)
             | Refusal::NeedsOwnServers(_)
             | Refusal::Unsendable(_)
             | Refusal::RateLimited(_)),
@@ -58,12 +59,12 @@ fn key_request(arguments: &Value<'_>) -> Result<(KeyRequest, u8), Refusal> {
     let request = match field(arguments, "Operation").bytes() {
         b"list" => KeyRequest::List,
         _ if field(arguments, "LocalOnly").is_true() => {
-            return Err(Refusal::Other("LocalOnly can only be used for listing keys".to_owned()));
+            return Err(Refusal::Rejected("LocalOnly can only be used for listing keys".to_owned()));
         }
         b"install" => KeyRequest::Install(key),
         b"use" => KeyRequest::Use(key),
         b"remove" => KeyRequest::Remove(key),
-        other => return Err(Refusal::Other(format!("Invalid keyring operation {}", quote(other)))),
+        other => return Err(Refusal::Rejected(format!("Invalid keyring operation {}", quote(other)))),
     };
     Ok((request, relay_factor as u8))
 }

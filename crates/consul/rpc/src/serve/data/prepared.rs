@@ -72,14 +72,16 @@ pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
     let sent = field(arguments, "Query");
     let id = match (&*verb, field(sent, "ID").bytes()) {
         ("create", b"") => context.node().host().random.uuid(),
-        ("create", _) => return Err(Refusal::Other("ID must be empty when creating a new prepared query".to_owned())),
+        ("create", _) => {
+            return Err(Refusal::Rejected("ID must be empty when creating a new prepared query".to_owned()));
+        }
         _ => id(field(sent, "ID"))?,
     };
     let operation = match &*verb {
         "create" => Operation::QueryCreate(context.node().reads().try_template(read(sent, id)?).await?),
         "update" => Operation::QueryUpdate(context.node().reads().try_template(read(sent, id)?).await?),
         "delete" => Operation::QueryDelete(id),
-        other => return Err(Refusal::Other(format!("Unknown prepared query operation: {other}"))),
+        other => return Err(Refusal::Rejected(format!("Unknown prepared query operation: {other}"))),
     };
     match context.serve(Body::Propose(Proposal { operation, term: None })).await? {
         Reply::Written(response) => done(response).map(|()| Output::of(id)),
@@ -89,7 +91,8 @@ pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
 }
 
 fn id(text: &Value<'_>) -> Result<Uuid, Refusal> {
-    let malformed = || Refusal::Other(format!("failed prepared query lookup: {} is not a UUID", quote(text.bytes())));
+    let malformed =
+        || Refusal::Rejected(format!("failed prepared query lookup: {} is not a UUID", quote(text.bytes())));
     parse_id(&text.text()).ok_or_else(malformed)
 }
 
@@ -101,8 +104,8 @@ fn read(sent: &Value<'_>, id: Uuid) -> Result<Box<PreparedQuery>, Refusal> {
     let session = field(sent, "Session").text();
     let query = read_query(&with_field(sent, "ID", Value::Bytes(id.to_string().as_bytes())));
     let query = query.filter(|it| it.session.is_some() || session.is_empty());
-    let query =
-        query.ok_or_else(|| Refusal::Other(format!("raft apply failed: {}", StateRefusal::InvalidSession(session))))?;
-    validate_query(&query).map_err(Refusal::Other)?;
+    let query = query
+        .ok_or_else(|| Refusal::Rejected(format!("raft apply failed: {}", StateRefusal::InvalidSession(session))))?;
+    validate_query(&query).map_err(Refusal::Rejected)?;
     Ok(Box::new(query))
 }

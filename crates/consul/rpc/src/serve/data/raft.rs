@@ -62,7 +62,7 @@ async fn remove(context: &Context, kind: &str, wanted: &str, key: fn(&Server) ->
     if !context.is_remote() {
         context.node().acl().permissions(context.caller()).await?.require(Resource::Operator, Access::Write, "")?;
     }
-    let missing = || Refusal::Other(format!("{kind} {} was not found in the Raft configuration", quote(wanted)));
+    let missing = || Refusal::Rejected(format!("{kind} {} was not found in the Raft configuration", quote(wanted)));
     let server = servers_for_operator(context).await?.into_iter().find(|it| key(it) == wanted).ok_or_else(missing)?;
     tracing::info!(server = server.name, id = %server.id, client = %context.address(), "removal of a server requested");
     context.send(calls::govern(Govern::Remove(server.id))).await.map(|()| Output::empty())

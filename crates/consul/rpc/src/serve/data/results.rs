@@ -78,7 +78,7 @@ fn execution(found: &Execution, asked: &str) -> Fields {
 
 /// Agents turn these words into a 404, or into NXDOMAIN.
 pub(super) fn no_such_query() -> Refusal {
-    Refusal::Other("Query not found".to_owned())
+    Refusal::Rejected("Query not found".to_owned())
 }
 
 /// A list whose items are converted one at a time. An empty one is nil, as it is from Consul's servers.

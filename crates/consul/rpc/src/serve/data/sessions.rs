@@ -47,23 +47,23 @@ pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
     match field(arguments, "Op").bytes() {
         b"create" => create(context, session).await,
         b"destroy" => destroy(context, session).await,
-        other => Err(Refusal::Other(format!("Invalid session operation {}", quote(other)))),
+        other => Err(Refusal::Rejected(format!("Invalid session operation {}", quote(other)))),
     }
 }
 
 async fn create(context: &Context, wanted: &Value<'_>) -> Outcome {
     required(wanted, "Node", "Node")?;
-    validate::session_behavior(&field(wanted, "Behavior").text()).map_err(Refusal::Other)?;
+    validate::session_behavior(&field(wanted, "Behavior").text()).map_err(Refusal::Rejected)?;
     // Consul's servers enforce their own bounds.
     let bounds = (!context.node().is_served_by_consul(context.datacenter())).then(|| context.settings().session_ttls);
-    validate::session_ttl(&field(wanted, "TTL").text(), bounds).map_err(Refusal::Other)?;
+    validate::session_ttl(&field(wanted, "TTL").text(), bounds).map_err(Refusal::Rejected)?;
     // Agents leave it to the servers to choose an id.
     let id = context.node().host().random.uuid().to_string();
     let session = read_session(&with_field(wanted, "ID", Value::Bytes(id.as_bytes())));
-    let session = session.ok_or_else(|| Refusal::Other("the session can't be read".to_owned()))?;
+    let session = session.ok_or_else(|| Refusal::Rejected("the session can't be read".to_owned()))?;
     match context.propose(Operation::SessionCreate(session)).await? {
         Response::Session(id) => Ok(Output::of(id.get())),
-        Response::Refused(refusal) => Err(Refusal::Other(format!("apply failed: {refusal}"))),
+        Response::Refused(refusal) => Err(Refusal::Rejected(format!("apply failed: {refusal}"))),
         other => Err(unexpected(&other)),
     }
 }

@@ -27,7 +27,7 @@ pub(super) async fn read(context: &Context, arguments: &Value<'_>) -> Outcome {
     let txn = transaction(arguments)?;
     // Agents repeat this call whenever its answer is lost.
     if txn.writes {
-        return Err(Refusal::Other("Txn.Read can't write; use Txn.Apply".to_owned()));
+        return Err(Refusal::Rejected("Txn.Read can't write; use Txn.Apply".to_owned()));
     }
     transact(context, Txn { consistency: context.consistency(), ..txn }).await
 }
@@ -54,7 +54,7 @@ fn transaction(arguments: &Value<'_>) -> Result<Txn, Refusal> {
     refuse_many("operations", steps.len(), STEPS_MAX)?;
     for wanted in steps {
         let first = FAMILIES.into_iter().find_map(|family| Some((family, given(wanted, family)?)));
-        let (family, part) = first.ok_or_else(|| Refusal::Other("no operation specified".to_owned()))?;
+        let (family, part) = first.ok_or_else(|| Refusal::Rejected("no operation specified".to_owned()))?;
         only_fields(wanted, &[family])?;
         let verb = field(part, "Verb").text();
         let step = step(family, &verb, part)?;

@@ -73,7 +73,7 @@ pub(super) async fn read_roles(context: &Context, arguments: &Value<'_>) -> Outc
 
 fn ids(arguments: &Value<'_>, name: &str, kind: fn(Uuid) -> AclId) -> Result<BTreeSet<AclId>, Refusal> {
     let ids = field(arguments, name).items().iter().map(|id| parse_id(&id.text()).map(kind));
-    ids.collect::<Option<_>>().ok_or_else(|| Refusal::Other(format!("{name} may only contain UUIDs")))
+    ids.collect::<Option<_>>().ok_or_else(|| Refusal::Rejected(format!("{name} may only contain UUIDs")))
 }
 
 async fn read(context: &Context, all: AclQuery, name: &'static str, ids: BTreeSet<AclId>) -> Outcome {

@@ -17,7 +17,7 @@ pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
     require_operator(context, Access::Write).await?;
     let has_gateways = !field(field(arguments, "State"), "MeshGateways").items().is_empty();
     if has_gateways || field(arguments, "Op").bytes() != b"upsert" {
-        return Err(Refusal::Other("a primary datacenter of Quorate keeps no list of mesh gateways".to_owned()));
+        return Err(Refusal::Rejected("a primary datacenter of Quorate keeps no list of mesh gateways".to_owned()));
     }
     Ok(Output::of(true))
 }

@@ -10,7 +10,7 @@ use crate::serve::context::{Context, Outcome, Output};
 /// Only the key is taken from the request. The secondary checks that the certificate is for its trust domain.
 pub(super) async fn sign(context: &Context, arguments: &Value<'_>) -> Outcome {
     let requested =
-        Requested::read(&field(arguments, "CSR").text()).map_err(|error| Refusal::Other(error.to_string()))?;
+        Requested::read(&field(arguments, "CSR").text()).map_err(|error| Refusal::Rejected(error.to_string()))?;
     // The call doesn't name its own datacenter, which is only logged.
     let datacenter = format!("Consul at {}", context.address());
     context.send(calls::sign_intermediate(datacenter, requested.public_key, LocalKey::default())).await.map(Output::of)

@@ -19,7 +19,6 @@ use crate::protobuf;
 use crate::serve::context::Context;
 use crate::serve::peer::ConsulPeer;
 use crate::serve::schema;
-use crate::serve::unsupported::unknown_field;
 
 const METHOD: &str = "/subscribe.StateChangeSubscription/Subscribe";
 /// How the methods of cluster peering begin, and their error. The web UI looks for its last words.
@@ -48,7 +47,7 @@ async fn follow(peer: &Arc<ConsulPeer>, exchange: &mut Exchange) -> Result<Infal
     }
     let request = exchange.request().await?;
     if let Some(number) = protobuf::unknown_field(&request, schema::REQUEST) {
-        let refusal = unknown_field(&number.to_string());
+        let refusal = Refusal::UnknownField(number.to_string());
         peer.shared.unsupported.note(METHOD, &refusal, peer.address);
         return Err(Status::new(Code::InvalidArgument, refusal));
     }

@@ -68,7 +68,7 @@ fn signing_root<'a>(datacenters: &'a Datacenters, name: &str) -> Option<&'a str>
 
 impl Ca {
     fn wan(&self) -> Result<&Wan, Refusal> {
-        let lack = || Refusal::Other("the leader can't reach other datacenters without ports.serf_wan".to_owned());
+        let lack = || Refusal::Conflict("the leader can't reach other datacenters without ports.serf_wan".to_owned());
         self.wan.as_deref().ok_or_else(lack)
     }
 

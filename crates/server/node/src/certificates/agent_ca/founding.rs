@@ -33,7 +33,7 @@ impl Ca {
         }
         if founding.ca.cluster.as_ref().is_some_and(|keys| keys.rotation.is_open()) {
             match leader.commit(&Operation::ActivateFormat(FORMAT_OF_JOINING_LATER)).await {
-                Err(Refusal::Other(reason)) => return Err(Refusal::denied(reason)),
+                Err(Refusal::Rejected(reason)) => return Err(Refusal::denied(reason)),
                 activated => activated?,
             };
         }
@@ -84,7 +84,8 @@ impl Ca {
             };
             commit(leader, AclOperation::Create(AclEntry::Policy(policy.into()))).await?;
         }
-        let anonymous = state.token(ANONYMOUS_TOKEN).ok_or_else(|| Refusal::Other("ACLs are not set up yet".into()))?;
+        let anonymous =
+            state.token(ANONYMOUS_TOKEN).ok_or_else(|| Refusal::Failed("ACLs are not set up yet".into()))?;
         let mut anonymous = Token::clone(anonymous);
         anonymous.grants.policies.push(Link::to(ID));
         commit(leader, AclOperation::Update(AclEntry::Token(anonymous.into()))).await.map(drop)

@@ -40,7 +40,7 @@ impl Ca {
             (Some(key), Some(ca), _) => Ok(self.sign_with(ca, applicant, key).await?.ok()),
             (None, _, Some(ca)) => {
                 let signed = self.sign_with(ca, applicant, applicant.public_key.to_vec()).await?;
-                signed.map(Some).map_err(|error| Refusal::Other(error.to_string()))
+                signed.map(Some).map_err(|error| Refusal::Failed(error.to_string()))
             }
             _ => Ok(None),
         }

@@ -15,7 +15,7 @@ pub(super) struct Membership<'a> {
 impl<'a> Membership<'a> {
     pub(super) fn of(state: &'a State) -> Result<Self, Refusal> {
         let parts = || Some(Self { ca: state.ca()?, keys: state.ca()?.cluster.as_ref()?, roster: state.roster()? });
-        parts().ok_or_else(|| Refusal::Other("the first server has yet to make the cluster; try again".to_owned()))
+        parts().ok_or_else(|| Refusal::Failed("the first server has yet to make the cluster; try again".to_owned()))
     }
 
     /// The root that signs, in PEM.

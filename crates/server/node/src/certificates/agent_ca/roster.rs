@@ -32,7 +32,7 @@ impl Ca {
     pub(super) async fn registrar(&self, wait: LeaderWait) -> Result<Signer<'_>, Refusal> {
         self.role.lead(wait).await?;
         if !self.issuing.as_ref().is_some_and(|issuing| issuing.is_for_joining) {
-            return Err(Refusal::Other(NOT_FOR_JOINING.to_owned()));
+            return Err(Refusal::Conflict(NOT_FOR_JOINING.to_owned()));
         }
         self.acl.acls_set_up().await;
         self.signer(wait).await
@@ -130,7 +130,9 @@ impl Ca {
         }
         if self.pool()?.member(name).is_some_and(|member| !member.is_gone()) {
             // That is no denial: the old one may have died a moment ago.
-            return Err(Refusal::Other(format!("a node that is alive has the name {name:?}; choose one with -node")));
+            return Err(Refusal::Conflict(format!(
+                "a node that is alive has the name {name:?}; choose one with -node"
+            )));
         }
         Ok(())
     }
@@ -224,7 +226,7 @@ impl Ca {
         servers.retain(|server| server.presence == Presence::Alive);
         let server_port = servers.first().map_or(0, |server| server.address.port().into());
         let JoinRole::Datacenter(name) = role else { return Ok((self.gossip_addresses(&servers)?, server_port)) };
-        self.check_may_join(name, membership).map_err(Refusal::Other)?;
+        self.check_may_join(name, membership).map_err(Refusal::Conflict)?;
         let mut members = self.servers_in_wan(membership.roster)?;
         members.retain(|remote| servers.iter().any(|server| server.id == remote.id));
         Ok((members.into_iter().map(|remote| remote.member).collect(), server_port))
@@ -233,7 +235,7 @@ impl Ca {
     pub(super) async fn revoke_join_token(&self, id: Uuid, wait: LeaderWait) -> Result<(), Refusal> {
         let leader = self.registrar(wait).await?.leader;
         if Membership::of(&self.store.published())?.roster.token(id).is_none() {
-            return Err(Refusal::Other(format!("there is no join token {id}")));
+            return Err(Refusal::NotFound(format!("there is no join token {id}")));
         }
         change(leader, RosterOperation::RemoveToken(id)).await
     }
@@ -245,15 +247,15 @@ impl Ca {
         let membership = Membership::of(&state)?;
         let outsider = self.outsiders(&membership).into_iter().find(|it| it.name.eq_ignore_ascii_case(name));
         let node = membership.roster.node(name).or(outsider.as_ref());
-        let node = node.ok_or_else(|| Refusal::Other(format!("no node with the name {name:?} has joined")))?;
+        let node = node.ok_or_else(|| Refusal::NotFound(format!("no node with the name {name:?} has joined")))?;
         if node.name == self.local.name() {
             let remedy = "run `quorate operator raft transfer-leader` first";
-            return Err(Refusal::Other(format!("{name:?} is the leader; {remedy}")));
+            return Err(Refusal::Conflict(format!("{name:?} is the leader; {remedy}")));
         }
         // Its vote may be needed for this, so it still has its access.
         for server in leader.server.status().servers.iter().filter(|server| server.name == node.name) {
             let removed = leader.server.consensus.change_membership(MembershipChange::Remove(server.id)).await;
-            removed.map_err(|error| Refusal::Other(error.to_string()))?;
+            removed.map_err(|error| Refusal::Failed(error.to_string()))?;
         }
         if let Some(outsider) = outsider.clone() {
             // Only the removal of a node that is in the roster is recorded.
@@ -301,7 +303,8 @@ impl Ca {
 }
 
 pub(super) async fn change(leader: Leading<'_>, operation: RosterOperation) -> Result<(), Refusal> {
-    leader.commit(&Operation::Roster(operation.into())).await.map(drop)
+    let committed = leader.commit(&Operation::Roster(operation.into())).await;
+    committed.map(drop).map_err(|refusal| refusal.rejected_as(Refusal::Conflict))
 }
 
 /// What it takes to answer DNS for all nodes and services.

@@ -145,7 +145,7 @@ impl Ca {
             let state = self.store.snapshot();
             let membership = Membership::of(&state)?;
             if membership.is_being_secured() {
-                return Err(Refusal::Other("the keys are replaced as soon as all members have joined".to_owned()));
+                return Err(Refusal::Conflict("the keys are replaced as soon as all members have joined".to_owned()));
             }
             let next = membership.announce(Scope::AllKeys, &self.local.host, signer.issuing);
             let operation = Operation::SetCa(next.map_err(not_made)?.into());

@@ -73,7 +73,7 @@ impl Ca {
             CaRequest::Rotate if self.inherited().is_some() => {
                 let text =
                     "since the move from Consul, the CA of services signs for agents; rotate it with `connect ca`";
-                return Err(Refusal::Other(text.to_owned()));
+                return Err(Refusal::Conflict(text.to_owned()));
             }
             CaRequest::Rotate => {
                 self.rotate(self.signer(wait).await?, self.store.published().ca().cloned()).await?;
@@ -96,13 +96,16 @@ impl Ca {
     pub(super) async fn signer(&self, wait: LeaderWait) -> Result<Signer<'_>, Refusal> {
         let leader = self.role.lead(wait).await?;
         let text = "the leader issues no certificates; set auto_encrypt.allow_tls or auto_config.authorization";
-        let issuing = self.issuing.as_ref().ok_or_else(|| Refusal::Other(text.to_owned()))?;
+        let issuing = self.issuing.as_ref().ok_or_else(|| Refusal::Conflict(text.to_owned()))?;
         Ok(Signer { leader, issuing })
     }
 
     async fn sign(&self, signer: Signer<'_>, applicant: &Applicant) -> Result<Grant, Refusal> {
         let issuing = signer.issuing;
-        applicant.names.check(&issuing.domain, &addresses_of_servers(signer.leader.server)).map_err(Refusal::Other)?;
+        applicant
+            .names
+            .check(&issuing.domain, &addresses_of_servers(signer.leader.server))
+            .map_err(Refusal::Invalid)?;
         if let Some(grant) = self.sign_with_service_ca(applicant).await? {
             info!(node = applicant.names.node, "issued a certificate from the CA of services");
             return Ok(grant);
@@ -129,7 +132,9 @@ impl Ca {
         intro_token: &Secret,
     ) -> Result<Grant, Refusal> {
         let Some(introducer) = &signer.issuing.introducer else {
-            return Err(Refusal::Other("the leader accepts no intro tokens; set auto_config.authorization".to_owned()));
+            return Err(Refusal::Conflict(
+                "the leader accepts no intro tokens; set auto_config.authorization".to_owned(),
+            ));
         };
         let node = &applicant.names.node;
         // The name becomes part of selectors and rules, where it must not be able to end a string.
@@ -229,7 +234,7 @@ impl Ca {
 }
 
 pub(super) fn not_made(error: quorate_ca::Error) -> Refusal {
-    Refusal::Other(format!("the certificate can't be made: {error}"))
+    Refusal::Failed(format!("the certificate can't be made: {error}"))
 }
 
 /// Waits until all followers know that what is in the log now is committed, and have had a moment to apply it.

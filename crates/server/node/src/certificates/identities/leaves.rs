@@ -84,7 +84,7 @@ impl Leaves {
     async fn valid(&self, slot: &Shared) -> Result<Arc<Leaf>, Refusal> {
         _ = slot.subscribe().wait_for(|slot| !slot.is_signing || slot.valid(self.now_ms()).is_some()).await;
         let slot = slot.borrow();
-        let expired = || Refusal::Other("the certificate has just expired".to_owned());
+        let expired = || Refusal::Failed("the certificate has just expired".to_owned());
         slot.valid(self.now_ms()).ok_or_else(|| slot.failure.clone().unwrap_or_else(expired))
     }
 

@@ -39,7 +39,7 @@ pub(super) async fn new_leaf(
     let certificate = Certificate::read(&chain).map_err(refused)?;
     let now_ms = node.local.host.wall.now_ms();
     if certificate.valid_ms.end <= now_ms {
-        return Err(Refusal::Other("the new certificate has expired already; check this host's clock".to_owned()));
+        return Err(Refusal::Failed("the new certificate has expired already; check this host's clock".to_owned()));
     }
     Ok(Leaf { chain, key: key.pem, certificate, index: now_ms })
 }

@@ -109,7 +109,7 @@ impl ServiceIssuer {
         unsigned: &mut Unsigned,
     ) -> Result<(), Refusal> {
         if theirs.roots.is_empty() {
-            return Err(Refusal::Other(format!("{primary}: {}", Error::Uninitialized)));
+            return Err(Refusal::Failed(format!("{primary}: {}", Error::Uninitialized)));
         }
         let _changing = self.changing.lock().await;
         let old = self.current();

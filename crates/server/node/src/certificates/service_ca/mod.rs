@@ -136,8 +136,8 @@ impl ServiceIssuer {
         let roots_index = ca.roots_index;
         let state = self.store.published();
         let sign = move || {
-            let hosts =
-                check_host_names(&state, local.datacenter(), &local.domain, &name, &hosts).map_err(Refusal::Other)?;
+            let hosts = check_host_names(&state, local.datacenter(), &local.domain, &name, &hosts)
+                .map_err(Refusal::Rejected)?;
             let signer = Signer::of(&ca, local.host.wall.now_ms()).map_err(refused)?;
             signer.sign_leaf_for(&hosts, local.datacenter(), &name, &key).map_err(refused)
         };
@@ -209,7 +209,7 @@ impl ServiceIssuer {
                 .await?,
         )? {
             Response::Flag(true) => {}
-            _ => return Err(Refusal::Other("the CA was changed at the same time; try again".to_owned())),
+            _ => return Err(Refusal::Failed("the CA was changed at the same time; try again".to_owned())),
         }
         if let Some((root, _)) = new_signer {
             info!(root, "the services' CA has a new signing certificate");
@@ -219,5 +219,5 @@ impl ServiceIssuer {
 }
 
 pub(crate) fn refused(error: Error) -> Refusal {
-    Refusal::Other(error.to_string())
+    Refusal::Rejected(error.to_string())
 }

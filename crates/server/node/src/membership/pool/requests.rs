@@ -43,12 +43,12 @@ impl Pool {
             PoolRequest::Statistics => Ok(PoolReply::Statistics(Box::new(statistics(gossip)))),
             PoolRequest::Join(addresses) => {
                 let answered = join_once(&self.local.host, gossip, addresses).await.answered();
-                answered.map(PoolReply::Joined).map_err(|problems| Refusal::Other(list_problems(&problems)))
+                answered.map(PoolReply::Joined).map_err(|problems| Refusal::Rejected(list_problems(&problems)))
             }
             PoolRequest::ForceLeave { node, prune } => match gossip.force_leave(node, *prune) {
                 Ok(()) => Ok(PoolReply::Done),
                 // Consul's wording.
-                Err(UnknownMember) => Err(Refusal::Other(format!("agent: No node found with name '{node}'"))),
+                Err(UnknownMember) => Err(Refusal::Rejected(format!("agent: No node found with name '{node}'"))),
             },
             PoolRequest::Keys { request, relay_factor } => ask_about_keys(gossip, request, *relay_factor).await,
         }
@@ -63,7 +63,7 @@ pub(crate) fn acl_filtered(permissions: &Permissions, members: impl Iterator<Ite
 }
 
 async fn ask_about_keys(gossip: &Gossip, request: &KeyRequest, relay_factor: u8) -> Result<PoolReply, Refusal> {
-    let key = |text: &str| Key::from_base64(text).map_err(|error| Refusal::Other(error.to_string()));
+    let key = |text: &str| Key::from_base64(text).map_err(|error| Refusal::Rejected(error.to_string()));
     let (question, key) = match request {
         KeyRequest::List => (Question::ListKeys, None),
         KeyRequest::Install(text) => (Question::InstallKey, Some(key(text)?)),
@@ -71,7 +71,7 @@ async fn ask_about_keys(gossip: &Gossip, request: &KeyRequest, relay_factor: u8)
         KeyRequest::Remove(text) => (Question::RemoveKey, Some(key(text)?)),
     };
     let report = gossip.ask_about_keys(question, key.as_ref(), relay_factor).await;
-    report.map(PoolReply::Keys).map_err(|error| Refusal::Other(error.to_string()))
+    report.map(PoolReply::Keys).map_err(|error| Refusal::Rejected(error.to_string()))
 }
 
 fn statistics(gossip: &Gossip) -> PoolStatistics {

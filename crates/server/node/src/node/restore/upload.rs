@@ -49,7 +49,7 @@ impl Upload {
 fn refusal(error: SendError) -> Refusal {
     match error {
         SendError::Refused(refusal) => refusal,
-        SendError::NotSent(reason) => Refusal::Other(format!("the snapshot was not restored: {reason}")),
-        SendError::Lost(reason) => Refusal::Other(format!("the snapshot may or may not be restored: {reason}")),
+        SendError::NotSent(reason) => Refusal::Failed(format!("the snapshot was not restored: {reason}")),
+        SendError::Lost(reason) => Refusal::Failed(format!("the snapshot may or may not be restored: {reason}")),
     }
 }

@@ -26,13 +26,13 @@ const INDEX: Index = 1;
 impl Reads {
     /// Returns a query that a client wants to store, unless a part of it can't work. The state doesn't check that.
     pub async fn try_template(self: &Arc<Self>, query: Box<PreparedQuery>) -> Result<Box<PreparedQuery>, Refusal> {
-        effective::check(&query).map_err(|problem| Refusal::Other(format!("Invalid prepared query: {problem}")))?;
+        effective::check(&query).map_err(|problem| Refusal::Rejected(format!("Invalid prepared query: {problem}")))?;
         if !query.is_template() {
             return Ok(query);
         }
         let reads = self.clone();
         let tried = self.workers.run(move || reads.templates.check_new(&query).map(|()| query)).await?;
-        tried.map_err(|reason| Refusal::Other(format!("raft apply failed: failed compiling template: {reason}")))
+        tried.map_err(|reason| Refusal::Rejected(format!("raft apply failed: failed compiling template: {reason}")))
     }
 
     pub(crate) async fn explain(
@@ -95,7 +95,7 @@ impl Reads {
         let there = self.clone();
         let name = name.to_owned();
         let resolve = move || there.templates.resolve(&state, &name);
-        self.workers.run_if_long(is_long, resolve).await?.map_err(Refusal::Other)
+        self.workers.run_if_long(is_long, resolve).await?.map_err(Refusal::Rejected)
     }
 
     fn unshared(&self, answer: Indexed, freshness: Freshness) -> Reply {

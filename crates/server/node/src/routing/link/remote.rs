@@ -1,7 +1,7 @@
 //! The servers of a different datacenter: Quorate's, or those that take an adapter.
 
 use quorate_peer::Target;
-use quorate_state::{FORMAT_OF_JOINING_LATER, Format, RemoteServer};
+use quorate_state::{FORMAT_OF_REFUSAL_KINDS, Format, RemoteServer};
 
 use crate::routing::members::{Member, Presence};
 
@@ -27,9 +27,9 @@ impl Remote {
         members.iter().filter_map(|member| Self::of(member, format_newest)).collect()
     }
 
-    /// A server of a datacenter that has joined with a token.
+    /// A server of a datacenter that has joined with a token. Every release that can do so reads this format.
     pub(crate) fn joined(RemoteServer { id, address, .. }: RemoteServer) -> Self {
-        Self::Own(Target { id, name: None, address }, FORMAT_OF_JOINING_LATER)
+        Self::Own(Target { id, name: None, address }, FORMAT_OF_REFUSAL_KINDS)
     }
 
     fn of(member: &Member, format_newest: Format) -> Option<Self> {

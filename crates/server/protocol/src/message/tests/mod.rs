@@ -9,6 +9,7 @@ mod dry_run;
 mod feed;
 mod inspect;
 mod onsets;
+mod refusals;
 mod values;
 
 use std::ops::RangeInclusive;
@@ -20,7 +21,7 @@ use quorate_transcript::frozen;
 use super::*;
 use crate::codec::FORMAT_FIRST;
 use crate::codec::tests::fixture;
-use crate::{Body, Denial, Event, EventList, Proposal, RateLimited, calls};
+use crate::{Body, Event, EventList, Proposal, calls};
 use values::{replies, requests};
 
 fn read_fixtures(name: &str) -> String {
@@ -34,7 +35,7 @@ fn path_of(name: &str) -> PathBuf {
 fn requests_of(format: Format) -> Vec<(String, Request)> {
     match format {
         FORMAT_FIRST => requests(),
-        2 => Vec::new(),
+        2 | 21 => Vec::new(),
         _ => added::requests(format),
     }
 }
@@ -43,6 +44,7 @@ fn replies_of(format: Format) -> Vec<(String, Result<Reply, Refusal>)> {
     match format {
         FORMAT_FIRST => replies(),
         2 => Vec::new(),
+        21 => refusals::added().into_iter().map(|(name, refusal)| (name.to_owned(), Err(refusal))).collect(),
         _ => added::replies(format).into_iter().map(|(name, reply)| (name.to_owned(), Ok(reply))).collect(),
     }
 }
@@ -179,31 +181,6 @@ fn a_short_request_cannot_take_more_memory_than_a_long_one() {
     };
     assert_eq!(with_tags(100_000), Ok(()));
     assert_eq!(with_tags(MESSAGE_BYTES_MAX / size_of::<String>() + 1), Err(Malformed::Bloated));
-}
-
-#[test]
-fn refusals_without_a_tag_travel_as_text_and_keep_their_kind() {
-    let unconfirmed = "Permission denied: token with AccessorID 'primary-dc-down' lacks permission 'key:read'";
-    let refusals = [
-        Refusal::ConnectDisabled,
-        NeedsNewerFormat { needed: 9, format: 8 }.into(),
-        Refusal::nothing_to_remove("service", "web"),
-        Refusal::RateLimited(RateLimited::RetryElsewhere),
-        Refusal::RateLimited(RateLimited::RetryLater),
-        Refusal::Other("anything else".to_owned()),
-        Refusal::unknown_token(),
-        Refusal::Denied(Denial::UnconfirmedToken(unconfirmed.to_owned())),
-        Refusal::denied("a reason"),
-    ];
-    for refusal in refusals {
-        let as_released = match &refusal {
-            Refusal::Denied(denial) => Refusal::Denied(Denial::Other(denial.to_string())),
-            other => Refusal::Other(other.to_string()),
-        };
-        let bytes = encode_reply(&Err(refusal.clone()), FORMAT_NEWEST);
-        assert_eq!(bytes, encode_reply(&Err(as_released), FORMAT_NEWEST));
-        assert_eq!(decode_reply(&bytes).unwrap().unwrap_err(), refusal);
-    }
 }
 
 #[test]

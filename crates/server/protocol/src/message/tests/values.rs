@@ -282,7 +282,7 @@ fn refusals() -> Named<Refusal> {
             ("no-path", Refusal::NoPath),
             ("filter", Refusal::Filter("bad filter".into())),
             ("too-costly", Refusal::TooCostly("too much".into())),
-            ("other", Refusal::Other("words".into())),
+            ("other", Refusal::Rejected("words".into())),
             ("no-room", Refusal::NoRoom(NoRoom::InTotal { bytes: 400, limit: 300 })),
             ("no-room-for-client", Refusal::NoRoom(NoRoom::InShare { bytes: 400, limit: 300 })),
             ("busy", Refusal::Busy(Busy { limit: 300 })),

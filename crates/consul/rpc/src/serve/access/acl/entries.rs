@@ -58,13 +58,13 @@ fn link(link: &Link) -> Json {
 pub(super) fn sent(kind: Kind, entry: &Value<'_>, invalid: &str) -> Result<AclEntry, Refusal> {
     only_fields(entry, FIELDS)?;
     let id = if let Kind::Token = kind { "AccessorID" } else { "ID" };
-    let mut entry = with_id(entry, id).ok_or_else(|| Refusal::Other(invalid.to_owned()))?;
+    let mut entry = with_id(entry, id).ok_or_else(|| Refusal::Rejected(invalid.to_owned()))?;
     for (name, word) in [("Policies", "policy"), ("Roles", "role")] {
-        let unknown = |link| Refusal::Other(format!("No such ACL {word} with ID {:?}", field(link, "ID").text()));
+        let unknown = |link| Refusal::Rejected(format!("No such ACL {word} with ID {:?}", field(link, "ID").text()));
         let links = field(&entry, name).items().iter().map(|link| with_id(link, "ID").ok_or_else(|| unknown(link)));
         entry = with_field(&entry, name, Value::List(links.collect::<Result<_, _>>()?));
     }
-    kind.read(&entry).map_err(|_| Refusal::Other("the entry has an invalid time".to_owned()))
+    kind.read(&entry).map_err(|_| Refusal::Rejected("the entry has an invalid time".to_owned()))
 }
 
 /// A struct with the nil id in place of an empty one; `None` if its id is invalid.
@@ -77,5 +77,5 @@ fn with_id<'a>(of: &Value<'a>, name: &'static str) -> Option<Value<'a>> {
 
 /// The id in a field, by which an entry of this kind is looked up.
 pub(super) fn id(of: &Value<'_>, name: &str, kind: &str) -> Result<Uuid, Refusal> {
-    quorate_protocol::AclQuery::parse_id(&field(of, name).text(), kind).map_err(Refusal::Other)
+    quorate_protocol::AclQuery::parse_id(&field(of, name).text(), kind).map_err(Refusal::Rejected)
 }

@@ -56,5 +56,5 @@ fn rules(authorizer: &Authorizer) -> Fields {
 }
 
 pub(super) async fn refuse(_: &Context, _: &Value<'_>) -> Outcome {
-    Err(Refusal::Other("Quorate does not serve the legacy ACL system; use tokens and policies".to_owned()))
+    Err(Refusal::Rejected("Quorate does not serve the legacy ACL system; use tokens and policies".to_owned()))
 }

@@ -72,7 +72,11 @@ pub(crate) async fn tokens(context: &Context, arguments: &Value<'_>) -> Outcome 
         [true, false, false] => Some(AclId::Policy(id(arguments, "Policy", "token")?)),
         [false, true, false] => Some(AclId::Role(id(arguments, "Role", "token")?)),
         [false, false, true] => Some(AclId::AuthMethod(field(arguments, "AuthMethod").text())),
-        _ => return Err(Refusal::Other("can only filter by one of policy, role, or auth method at a time".to_owned())),
+        _ => {
+            return Err(Refusal::Rejected(
+                "can only filter by one of policy, role, or auth method at a time".to_owned(),
+            ));
+        }
     };
     // Asking for neither is asking for both.
     let [local, global] = ["IncludeLocal", "IncludeGlobal"].map(|name| field(arguments, name).is_true());

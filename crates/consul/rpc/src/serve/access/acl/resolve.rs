@@ -141,14 +141,14 @@ async fn linked(context: &Context, ids: &Value<'_>, name: &'static str) -> Outco
 pub(super) async fn authorize(context: &Context, arguments: &Value<'_>) -> Outcome {
     let cases = field(arguments, "Requests").items();
     if cases.len() > AUTHORIZATIONS_MAX {
-        return Err(Refusal::Other(format!(
+        return Err(Refusal::Rejected(format!(
             "Refusing to process more than {AUTHORIZATIONS_MAX} authorizations at once"
         )));
     }
     let permissions =
         Permissions::new(context.caller().clone(), context.internals().compile_rules(holder(context).await?).await?);
     let decisions: Result<Vec<_>, _> = cases.iter().map(|case| decide(&permissions, case)).collect();
-    decisions.map(Output::of).map_err(Refusal::Other)
+    decisions.map(Output::of).map_err(Refusal::Rejected)
 }
 
 fn decide(permissions: &Permissions, case: &Value<'_>) -> Result<Fields, String> {

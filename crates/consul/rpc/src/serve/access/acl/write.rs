@@ -14,7 +14,7 @@ pub(super) async fn bootstrap(context: &Context, _: &Value<'_>) -> Outcome {
     match change(context, Ok(AclRequest::Bootstrap(Secret::default()))).await {
         // The agent puts these words in front itself.
         Err(Refusal::Denied(denial)) => {
-            Err(Refusal::Other(denial.to_string().trim_start_matches("Permission denied: ").to_owned()))
+            Err(Refusal::Rejected(denial.to_string().trim_start_matches("Permission denied: ").to_owned()))
         }
         outcome => outcome,
     }
@@ -32,12 +32,12 @@ fn token_request(arguments: &Value<'_>) -> Result<AclRequest, Refusal> {
         if is_new { "Invalid Token: AccessorID - not a valid UUID" } else { "AccessorID is not a valid UUID" };
     let entry = sent(Kind::Token, fields, invalid)?;
     if let Some(legacy) = ["Rules", "Type"].into_iter().find(is_set) {
-        return Err(Refusal::Other(format!("{legacy} cannot be specified for this token")));
+        return Err(Refusal::Rejected(format!("{legacy} cannot be specified for this token")));
     }
     match (entry, field(fields, "ExpirationTTL").signed()) {
         (AclEntry::Token(token), ttl_ns) if is_new => Ok(AclRequest::CreateToken(token, ttl_ns)),
         (entry, 0) => Ok(AclRequest::Write(entry)),
-        _ => Err(Refusal::Other(format!("Cannot change expiration time of {}", field(fields, "AccessorID").text()))),
+        _ => Err(Refusal::Rejected(format!("Cannot change expiration time of {}", field(fields, "AccessorID").text()))),
     }
 }
 
@@ -50,7 +50,7 @@ pub(super) async fn clone_token(context: &Context, arguments: &Value<'_>) -> Out
 pub(super) async fn policy(context: &Context, arguments: &Value<'_>) -> Outcome {
     let policy = field(arguments, "Policy");
     if field(policy, "Syntax").unsigned() != 0 {
-        return Err(Refusal::Other("Quorate does not read the legacy syntax of rules".to_owned()));
+        return Err(Refusal::Rejected("Quorate does not read the legacy syntax of rules".to_owned()));
     }
     write(context, sent(Kind::Policy, policy, "Policy ID invalid UUID")).await
 }
@@ -68,7 +68,7 @@ pub(super) async fn binding_rule(context: &Context, arguments: &Value<'_>) -> Ou
 }
 
 pub(super) async fn delete_token(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let invalid = || Refusal::Other("Accessor ID is missing or an invalid UUID".to_owned());
+    let invalid = || Refusal::Rejected("Accessor ID is missing or an invalid UUID".to_owned());
     delete(context, parse_id(&field(arguments, "TokenID").text()).map(AclId::Token).ok_or_else(invalid)).await
 }
 
@@ -91,7 +91,7 @@ pub(super) async fn delete_binding_rule(context: &Context, arguments: &Value<'_>
 }
 
 pub(super) async fn log_in(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let missing = || Refusal::Other("Invalid Login request: Missing auth parameters".to_owned());
+    let missing = || Refusal::Rejected("Invalid Login request: Missing auth parameters".to_owned());
     let auth = given(arguments, "Auth").ok_or_else(missing)?;
     only_fields(auth, &["AuthMethod", "BearerToken", "Meta"])?;
     let meta = text_map(field(auth, "Meta"));

@@ -77,16 +77,16 @@ const CERTIFICATE: Schema = &[
 const INDEXES: Schema = &[(1, "CreateIndex", Number), (2, "ModifyIndex", Number)];
 
 pub(super) async fn introduce(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let malformed = || Refusal::Other("the request is not valid protobuf".to_owned());
+    let malformed = || Refusal::Rejected("the request is not valid protobuf".to_owned());
     let request = protobuf::decode(arguments.bytes(), REQUEST).ok_or_else(malformed)?;
     let text = |name: &str| request[name].as_str().unwrap_or_default();
     if !text("Segment").is_empty() || !["", "default"].contains(&text("Partition")) {
-        return Err(Refusal::Other("Quorate has no segments and no partitions".to_owned()));
+        return Err(Refusal::Rejected("Quorate has no segments and no partitions".to_owned()));
     }
     let node = text("Node");
     let applicant = newcomer(&context.to(text("Datacenter")), text("CSR"))?;
     if applicant.names.node != node {
-        return Err(Refusal::Other("the signing request is for a different node".to_owned()));
+        return Err(Refusal::Rejected("the signing request is for a different node".to_owned()));
     }
     let roots = Roots::ask(context).await?;
     let grant = context.send(calls::introduce(applicant, text("JWT").into())).await?;

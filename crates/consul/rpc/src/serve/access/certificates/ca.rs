@@ -61,7 +61,7 @@ pub(super) async fn configuration(context: &Context, _: &Value<'_>) -> Outcome {
 pub(super) async fn configure(context: &Context, arguments: &Value<'_>) -> Outcome {
     let sent = field(arguments, "Config");
     if field(sent, "State").fields().next().is_some() {
-        return Err(Refusal::Other("CA Provider State is read-only".to_owned()));
+        return Err(Refusal::Rejected("CA Provider State is read-only".to_owned()));
     }
     let mut config = read_ca_config(sent).ok_or_else(|| refused(quorate_ca::Error::Provider(String::new())))?;
     let settings = quorate_json::value(&config.settings.exposed).unwrap_or_default();
@@ -73,5 +73,5 @@ pub(super) async fn configure(context: &Context, arguments: &Value<'_>) -> Outco
 }
 
 pub(super) fn refused(error: quorate_ca::Error) -> Refusal {
-    Refusal::Other(error.to_string())
+    Refusal::Rejected(error.to_string())
 }

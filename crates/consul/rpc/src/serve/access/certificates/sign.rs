@@ -57,7 +57,7 @@ pub(super) async fn sign(context: &Context, arguments: &Value<'_>) -> Outcome {
 /// An agent's first certificate, with all that it needs to verify the servers.
 pub(super) async fn auto_encrypt(context: &Context, arguments: &Value<'_>) -> Outcome {
     if !context.internals().accepts_tokens_for_certificates() {
-        return Err(Refusal::Other(
+        return Err(Refusal::Rejected(
             "a token is not enough for a certificate here; set auto_encrypt.allow_tls".to_owned(),
         ));
     }
@@ -81,11 +81,11 @@ pub(super) fn configured_roots(context: &Context) -> Vec<String> {
 /// The request of a caller without a certificate, who may only become an agent of this datacenter.
 pub(super) fn newcomer(context: &Context, pem: &str) -> Result<Applicant, Refusal> {
     if context.is_remote() {
-        return Err(Refusal::Other(format!("this server is not in the datacenter {:?}", context.datacenter())));
+        return Err(Refusal::Rejected(format!("this server is not in the datacenter {:?}", context.datacenter())));
     }
     match read_request(context, pem)? {
         (Subject::Agent(node), requested) => Ok(applicant(&node, requested)),
-        (Subject::Service(_), _) => Err(Refusal::Other("the signing request is not for an agent".to_owned())),
+        (Subject::Service(_), _) => Err(Refusal::Rejected("the signing request is not for an agent".to_owned())),
     }
 }
 
@@ -106,7 +106,7 @@ fn applicant(node: &str, Requested { public_key, mut dns_names, mut ip_addresses
 async fn sign_leaf(context: &Context, service: String, requested: Requested) -> Result<String, Refusal> {
     let Requested { public_key, dns_names, ip_addresses, .. } = requested;
     if !ip_addresses.is_empty() {
-        return Err(Refusal::Other("a service's certificate can't have addresses".to_owned()));
+        return Err(Refusal::Rejected("a service's certificate can't have addresses".to_owned()));
     }
     let sign = if dns_names.is_empty() {
         calls::sign_leaf(service, public_key, LocalKey::default())
@@ -114,13 +114,13 @@ async fn sign_leaf(context: &Context, service: String, requested: Requested) -> 
         calls::sign_gateway_leaf(service, dns_names, public_key, LocalKey::default())
     };
     let signed = context.send(sign).await?;
-    signed.map(|signed| signed.chain).ok_or_else(|| Refusal::Other("Rate limit reached, try again later".to_owned()))
+    signed.map(|signed| signed.chain).ok_or_else(|| Refusal::Failed("Rate limit reached, try again later".to_owned()))
 }
 
 /// An index that is greater than any before this call. It takes an entry in the log.
 async fn advance_index(context: &Context) -> Result<Index, Refusal> {
     if let Response::Refused(refusal) = context.node().propose(Operation::AdvanceIndex).await? {
-        return Err(Refusal::Other(refusal.to_string()));
+        return Err(Refusal::Rejected(refusal.to_string()));
     }
     context.internals().catch_up(Consistency::Default).await?;
     Ok(context.internals().store().published().index())

@@ -71,6 +71,6 @@ async fn write(
         let cas = field(&arguments, "Op").bytes().ends_with(b"-cas").then_some(index);
         Ok((outer.with_options(&arguments), request(entry, cas)))
     });
-    let (context, request) = decoded.await?.map_err(Refusal::Other)?;
+    let (context, request) = decoded.await?.map_err(Refusal::Rejected)?;
     Ok(change(&context, request).await?.is_done)
 }

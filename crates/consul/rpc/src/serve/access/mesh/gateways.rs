@@ -12,7 +12,7 @@ use crate::serve::context::{Context, Outcome, Output};
 
 fn named(arguments: &Value<'_>) -> Result<String, Refusal> {
     let name = Some(field(arguments, "ServiceName").text()).filter(|name| !name.is_empty());
-    name.ok_or_else(|| Refusal::Other("Must provide a service name".to_owned()))
+    name.ok_or_else(|| Refusal::Rejected("Must provide a service name".to_owned()))
 }
 
 fn parsed(json: &str) -> Vec<Json> {

@@ -36,7 +36,7 @@ pub(super) async fn matches(context: &Context, arguments: &Value<'_>) -> Outcome
     let by_source = match field(wanted, "Type").bytes() {
         b"source" => true,
         b"destination" => false,
-        _ => return Err(Refusal::Other("intentions are matched by source or by destination".to_owned())),
+        _ => return Err(Refusal::Rejected("intentions are matched by source or by destination".to_owned())),
     };
     // The agent would take an empty list to mean that nothing is denied.
     if !context.is_remote() {
@@ -52,7 +52,7 @@ pub(super) async fn check(context: &Context, arguments: &Value<'_>) -> Outcome {
     let [source, destination] = ends(case)?;
     let kind = field(case, "SourceType").text();
     if kind != "consul" {
-        return Err(Refusal::Other(format!("unsupported SourceType: {kind:?}")));
+        return Err(Refusal::Rejected(format!("unsupported SourceType: {kind:?}")));
     }
     let show = |json: &str, _| quorate_json::value(json).map(Output::of).map_err(|error| error.to_string());
     ask(&context.without_wait(), ConfigQuery::Check { source, destination }, Box::new(show)).await
@@ -61,21 +61,22 @@ pub(super) async fn check(context: &Context, arguments: &Value<'_>) -> Outcome {
 pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
     let sent = field(arguments, "Intention");
     let own_id = field(sent, "ID");
-    let json = || remote::sent_intention(sent).map(|it| it.to_json()).map_err(Refusal::Other);
+    let json = || remote::sent_intention(sent).map(|it| it.to_json()).map_err(Refusal::Rejected);
     let request = match &*field(arguments, "Op").text() {
         "create" => ConfigRequest::CreateIntention(json()?),
         "update" => ConfigRequest::UpdateIntention { id: id(own_id)?, intention: json()? },
         "upsert" => ConfigRequest::UpsertIntention(json()?),
         "delete" if own_id.bytes().is_empty() => ConfigRequest::DeleteIntention(by_ends(sent)?),
         "delete" => ConfigRequest::DeleteIntention(IntentionId::Legacy(id(own_id)?)),
-        other => return Err(Refusal::Other(format!("Invalid Intention operation: {other}"))),
+        other => return Err(Refusal::Rejected(format!("Invalid Intention operation: {other}"))),
     };
     Ok(Output::of(change(context, request).await?.id))
 }
 
 /// An agent answers 400 to an error that mentions a UUID.
 fn id(value: &Value<'_>) -> Result<String, Refusal> {
-    let invalid = || Refusal::Other("failed config entry lookup: index error: UUID must be 36 characters".to_owned());
+    let invalid =
+        || Refusal::Rejected("failed config entry lookup: index error: UUID must be 36 characters".to_owned());
     Some(value.text()).filter(|id| id.len() == uuid::fmt::Hyphenated::LENGTH).ok_or_else(invalid)
 }
 

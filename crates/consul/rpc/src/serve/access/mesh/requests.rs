@@ -21,7 +21,7 @@ pub(crate) async fn show_answer(context: &Context, answered: Answered, show: Sho
     let json = match Meaning::of(json) {
         Meaning::Found(_) | Meaning::Missing => json.clone(),
         Meaning::Denied => return Err(Refusal::denied_without_reason()),
-        Meaning::Failed(text) => return Err(Refusal::Other(text)),
+        Meaning::Failed(text) => return Err(Refusal::Rejected(text)),
     };
     let meta = query_meta(answered.answer.index, answered.freshness, answered.answer.is_filtered);
     context
@@ -29,7 +29,7 @@ pub(crate) async fn show_answer(context: &Context, answered: Answered, show: Sho
         .workers()
         .run_if_long(json.len() > LONG_BYTES, move || show(&json, meta))
         .await?
-        .map_err(Refusal::Other)
+        .map_err(Refusal::Rejected)
 }
 
 pub(super) async fn change(context: &Context, request: ConfigRequest) -> Result<Configured, Refusal> {
@@ -45,7 +45,7 @@ pub(super) async fn change(context: &Context, request: ConfigRequest) -> Result<
 pub(super) fn require_default(of: &Value<'_>, names: &[&str]) -> Result<(), Refusal> {
     let is_other = |name: &&&str| !["", "default", "*"].contains(&&*field(of, name).text().to_lowercase());
     match names.iter().find(is_other) {
-        Some(name) => Err(Refusal::Other(format!("Invalid {name}: Namespaces is a Consul Enterprise feature"))),
+        Some(name) => Err(Refusal::Rejected(format!("Invalid {name}: Namespaces is a Consul Enterprise feature"))),
         None => Ok(()),
     }
 }

@@ -10,7 +10,7 @@ use crate::serve::context::{Context, Outcome};
 
 pub(super) async fn gateway_intentions(context: &Context, arguments: &Value<'_>) -> Outcome {
     let [gateway] = field(field(arguments, "Match"), "Entries").items() else {
-        return Err(Refusal::Other("exactly one gateway must be named".to_owned()));
+        return Err(Refusal::Rejected("exactly one gateway must be named".to_owned()));
     };
     let answered = without_services(context, field(gateway, "Name")).await?;
     context.encode(answered, |_| Ok(Fields::new().with("Intentions", Vec::<Fields>::new()))).await
@@ -25,7 +25,9 @@ pub(super) async fn gateway_instances(context: &Context, arguments: &Value<'_>) 
 async fn without_services(context: &Context, gateway: &Value<'_>) -> Result<Answered, Refusal> {
     let answered = context.ask(ConfigQuery::GatewayServices(gateway.text()).into()).await?;
     if &**answered.content().json()? != "[]" {
-        return Err(Refusal::Other("Quorate does not serve this summary; use /v1/catalog/gateway-services".to_owned()));
+        return Err(Refusal::Rejected(
+            "Quorate does not serve this summary; use /v1/catalog/gateway-services".to_owned(),
+        ));
     }
     Ok(answered)
 }
@@ -34,7 +36,7 @@ async fn without_services(context: &Context, gateway: &Value<'_>) -> Result<Answ
 pub(super) async fn topology(context: &Context, arguments: &Value<'_>) -> Outcome {
     let answered = links(context, field(arguments, "ServiceName")).await?;
     match context.without_wait().ask(Query::ServiceRoots).await {
-        Ok(_) => return Err(Refusal::Other("Quorate does not serve the topology of services".to_owned())),
+        Ok(_) => return Err(Refusal::Rejected("Quorate does not serve the topology of services".to_owned())),
         Err(Refusal::ConnectDisabled) => {}
         Err(refusal) => return Err(refusal),
     }
@@ -50,7 +52,7 @@ async fn links(context: &Context, service: &Value<'_>) -> Result<Answered, Refus
 pub(super) async fn exported_services(context: &Context, arguments: &Value<'_>) -> Outcome {
     let answered = context.ask(Query::nothing(FilterText::default())).await?;
     if field(arguments, "PeerName").bytes().is_empty() {
-        return Err(Refusal::Other("must provide PeerName".to_owned()));
+        return Err(Refusal::Rejected("must provide PeerName".to_owned()));
     }
     context.encode(answered, |_| Ok(Fields::new())).await
 }

@@ -23,8 +23,7 @@ checks alone. Deregister the check to end it.
 - It outlasts a restart of the agent. It ends when the instance is deregistered or the node leaves the cluster,
   which a client agent does by default when it is stopped.
 - The node's agent doesn't know about it. `/v1/agent/health` doesn't show it, and `quorate maint` neither lists nor
-  ends it.
-- Agents of releases without a web UI remove the check within a few minutes."#;
+  ends it."#;
 
 pub(super) const SEES_INSTANCES: &str = "`service:read` and `node:read`. What the token may not read is left out.";
 

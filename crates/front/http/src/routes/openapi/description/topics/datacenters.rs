@@ -14,7 +14,10 @@ pub(super) fn topic() -> Topic {
         .answers(answer::<FederationView>(), "The federation, as this datacenter sees it.")
         .fails(500, "The servers have no WAN pool.");
     let changes = [members(), copies()].into_iter().flatten().map(|operation| {
-        operation.answers_empty(200, "It is done.").fails(500, "The change is refused; the text says why.")
+        operation
+            .answers_empty(200, "It is done.")
+            .fails(404, "There is no such datacenter or prefix.")
+            .fails(409, "The change is refused; the text says why.")
     });
     let operations = std::iter::once(read).chain(changes).collect();
     Topic { name: "datacenters", title: "Datacenters", introduction: INTRODUCTION, operations }

@@ -39,8 +39,8 @@ pub(super) fn topic() -> Topic {
 
 fn step(operation: Operation) -> Operation {
     operation
-        .fails(409, "The step doesn't fit the current epoch or phase.")
-        .fails(500, "This agent takes no part in a migration, or Consul's server has failed.")
+        .fails(409, "This agent takes no part in a migration, or the step doesn't fit the current epoch or phase.")
+        .fails(500, "Consul's server has failed.")
 }
 
 fn phase() -> Value {

@@ -113,14 +113,14 @@ fn joining() -> Vec<Operation> {
         delete("/v1/operator/cluster/token/{id}", "revoke_join_token", "Revoke a join token")
             .about("The nodes that have used it stay.")
             .path("id", id(), "The token's `ID`.")
-            .answers_empty(200, "It is revoked."),
+            .answers_empty(200, "It is revoked.").fails(404, "There is no such token."),
         delete("/v1/operator/cluster/node/{node}", "remove_joined_node", "Remove a node")
             .about("Its certificate and its token stop working at once. Then the keys that it knows are replaced.")
             .path("node", text(), "The node's name.")
-            .answers_empty(200, "It is removed."),
+            .answers_empty(200, "It is removed.").fails(404, "No node with this name has joined."),
     ];
     operations
-        .map(|it| it.fails(500, "The cluster was not made with `-init`, or the text says what is missing."))
+        .map(|it| it.fails(409, "The cluster was not made with `-init`, or the text says what is missing."))
         .into()
 }
 
@@ -134,7 +134,7 @@ fn agent_ca() -> Vec<Operation> {
         ),
         roots(post("/v1/operator/ca/rotate", "rotate_agent_root", "Rotate the root for client agents"))
             .about("Agents follow at their next renewal. A cluster that is joined with tokens follows at once, and replaces its gossip key too.")
-            .fails(500, "The CA can't be rotated now; the text says why."),
+            .fails(409, "The CA can't be rotated now; the text says why."),
     ]
 }
 
