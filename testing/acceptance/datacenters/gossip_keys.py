@@ -1,13 +1,8 @@
-"""The gossip keys of a server that gets a WAN pool by an upgrade.
-
-QUORATE_BIN_058a797 names the last release without one. By default, this binary stands in for it, with the port turned off.
-"""
+"""The gossip keys of a server that gets a WAN pool."""
 
 import base64
-import os
 
 from node import Node
-from server import QUORATE_BIN
 from story import becomes, long_scenario, same
 from wan import Wan, bootstrap, federate, ready
 
@@ -20,17 +15,15 @@ def keys(agent: Node) -> dict[str, set[str]]:
 
 
 @long_scenario
-def keyring_on_upgrade(wan: Wan) -> None:
-    """The new pool starts with the LAN's keys, so a rotation that began before the upgrade can be finished."""
+def keyring_of_a_new_wan_pool(wan: Wan) -> None:
+    """The new pool starts with the LAN's keys, so a rotation that began before the restart can be finished."""
     east = wan.add_node("east", encrypt=OLD_KEY, ports={"serf_wan": -1})
-    east.use_binary(os.environ.get("QUORATE_BIN_058a797", QUORATE_BIN))
     bootstrap([east])
     ready(east)
     client = wan.client(east, encrypt=OLD_KEY)
     east.command(f"keyring -install={NEW_KEY}")
     same(keys(client), {"east": {OLD_KEY, NEW_KEY}})
 
-    east.use_binary(QUORATE_BIN)
     east.restart(ports={})
     becomes(lambda: keys(client), {pool: {OLD_KEY, NEW_KEY} for pool in ["wan", "east"]})
     becomes(lambda: len(east.read("agent/members")), 2)

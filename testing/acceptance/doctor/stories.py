@@ -22,7 +22,7 @@ DAY = 24 * HOUR
 # Two looks take five seconds if servers are silent. Waiting for a leader, or for a request's timeout, would exceed this.
 EXAMINATION_SECONDS_MAX = 10
 READS_KEYS = 'key_prefix "app/" { policy = "read" }'
-PREVIOUS_RELEASE = os.environ.get("QUORATE_BIN_090f572")
+PREVIOUS_RELEASE = os.environ.get("QUORATE_BIN_424b236e")
 
 
 def command_in(finding: dict, start: str) -> str:
@@ -430,8 +430,7 @@ def a_cluster_is_upgraded_and_goes_back(site: Site) -> None:
         machine.start()
     client.back_up()
     for machine in (servers[0], client):
-        machine.expect("not-examined", "mixed-releases", saying=("of s2 and s3: that needs", "0.1.2"))
-    assert "0.1.3 or later" in servers[1].run("doctor").stderr
+        machine.expect("mixed-builds")
     same(servers[1].warning_of("snapshot save backup.snap"), "")
     for server in servers[1:]:
         server.use_binary(QUORATE_BIN)
@@ -444,7 +443,7 @@ def a_cluster_is_upgraded_and_goes_back(site: Site) -> None:
         server.use_binary(PREVIOUS_RELEASE)
         server.restart()
     client.back_up()
-    client.expect("not-examined", "mixed-builds", saying=("of s1, s2 and s3",))
+    client.expect("mixed-builds")
     for server in servers:
         server.use_binary(QUORATE_BIN)
         server.restart()
@@ -454,7 +453,7 @@ def a_cluster_is_upgraded_and_goes_back(site: Site) -> None:
     client.expect()
 
 
-def a_datacenter_of_the_previous_release_is_told_to_upgrade(site: Site) -> None:
+def a_datacenter_of_the_previous_release_is_examined(site: Site) -> None:
     here = site.add("a1", server=True, bootstrap_expect=1)
     wan = {"datacenter": "dc2", "retry_join": [], "retry_join_wan": [here.address], "retry_interval_wan": "1s"}
     there = site.add("b1", server=True, bootstrap_expect=1, **wan)
@@ -462,7 +461,7 @@ def a_datacenter_of_the_previous_release_is_told_to_upgrade(site: Site) -> None:
     here.start()
     there.start()
     wait_until(lambda: here.get("/v1/catalog/nodes?dc=dc2"), SECONDS_MAX, "dc2 answered", POLL_SECONDS)
-    assert "0.1.3 or later" in here.run("doctor -datacenter=dc2").stderr
+    assert "b1" in here.get("/v1/operator/doctor?dc=dc2")["Examined"]
 
 
 ALL = [
@@ -483,5 +482,5 @@ ALL = [
     a_secondary_loses_its_replication_token,
     a_development_agent_has_only_a_note,
     the_servers_of_consul_are_not_taken_for_healthy,
-    *([a_cluster_is_upgraded_and_goes_back, a_datacenter_of_the_previous_release_is_told_to_upgrade] if PREVIOUS_RELEASE else []),
+    *([a_cluster_is_upgraded_and_goes_back, a_datacenter_of_the_previous_release_is_examined] if PREVIOUS_RELEASE else []),
 ]

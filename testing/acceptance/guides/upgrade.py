@@ -1,6 +1,6 @@
 """docs/guides/upgrade.md: a cluster is upgraded, goes back, and is upgraded for good, without losing a write.
 
-QUORATE_BIN_090f572 names the previous release. Without it, the binary under test stands in for that.
+QUORATE_BIN_424b236e names the previous release. Without it, the binary under test stands in for that.
 """
 
 import os
@@ -9,7 +9,7 @@ import pathlib
 import machines
 from page import QUORATE_BIN, ROOT, Page, Shell, becomes, check, follow, wait_until
 
-PREVIOUS_BIN = os.environ.get("QUORATE_BIN_090f572", QUORATE_BIN)
+PREVIOUS_BIN = os.environ.get("QUORATE_BIN_424b236e", QUORATE_BIN)
 SERVERS = ["s1", "s2", "s3"]
 COMMON = 'data_dir = "/var/lib/quorate"\nretry_join = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]\n'
 COMMON += 'encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="\n'

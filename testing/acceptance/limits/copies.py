@@ -1,7 +1,6 @@
 """Copies between datacenters that are longer than a message."""
 
 import json
-import os
 
 from lib.checks import call, same
 from server import free_port, role
@@ -9,11 +8,9 @@ from stage import Configured, staged, until
 
 ROOT = "5ec2e700-0000-4000-8000-000000000001"
 VALUE_BYTES, KEYS = 500_000, 140
-# The last release without pages.
-UNPAGED_BIN = os.environ.get("QUORATE_BIN_090f572")
 
 
-def federate(stage, text="", unpaged=None):
+def federate(stage, text=""):
     """Starts the servers of a primary `east` and a secondary `west`."""
     wan_ports, servers = {"east": free_port(), "west": free_port()}, []
     for name, port in wan_ports.items():
@@ -21,8 +18,6 @@ def federate(stage, text="", unpaged=None):
         stage.agents.append(server)
         join = f'retry_join_wan = ["127.0.0.1:{wan_ports["east"]}"] retry_interval_wan = "1s"' if name == "west" else ""
         server.configure(f'datacenter = "{name}" primary_datacenter = "east" {join}\n{text}')
-        if name == unpaged:
-            server._command[0] = UNPAGED_BIN
         server.start()
         servers.append(server)
     return servers
@@ -76,26 +71,4 @@ def acls_of_many_pages_are_copied(stage):
     until("it has caught up", lambda: policies(west) == policies(east))
 
 
-def copies_with_a_release_without_pages(stage, unpaged):
-    east, west = federate(stage, unpaged=unpaged)
-    replicate(east, west)
-    west.kill()
-    for number in range(4):
-        same(east.ask("PUT", f"/v1/kv/copied/{number:03}", value(number)).status, 200)
-    west.start()
-    until("it has caught up", lambda: names(west) == names(east))
-
-
-@staged
-def a_primary_without_pages_is_copied(stage):
-    copies_with_a_release_without_pages(stage, "east")
-
-
-@staged
-def a_secondary_without_pages_copies(stage):
-    copies_with_a_release_without_pages(stage, "west")
-
-
 TESTS = [a_secondary_catches_up_on_70_megabytes_in_one_step, acls_of_many_pages_are_copied]
-if UNPAGED_BIN:
-    TESTS += [a_primary_without_pages_is_copied, a_secondary_without_pages_copies]

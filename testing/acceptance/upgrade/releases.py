@@ -30,13 +30,6 @@ class Release:
     commit: str
     # The first release is one server without ACLs, prepared queries or failover.
     has_clusters: bool
-    # The newest format that it reads.
-    format: int
-
-    @property
-    def can_return(self) -> bool:
-        """Whether it reads all formats that become active by themselves, so that an upgrade from it can be undone."""
-        return self.format >= 12
 
     def binary(self) -> str:
         """The binary that the environment names, or one built from git. That takes minutes, once."""
@@ -55,11 +48,15 @@ class Release:
 
 
 RELEASES = [
-    Release("6d91b3e", has_clusters=False, format=1),
-    Release("058a797", has_clusters=True, format=6),
-    Release("090f572", has_clusters=True, format=12),
-    Release("424b236e", has_clusters=True, format=17),
+    Release("6d91b3e", has_clusters=False),
+    Release("058a797", has_clusters=True),
+    Release("090f572", has_clusters=True),
+    Release("424b236e", has_clusters=True),
 ]
+# Only the last release can share a cluster with this one. The data of all others still opens.
+*OUTDATED, PREVIOUS = RELEASES
+# The newest format that the previous release reads.
+BASELINE = 17
 
 
 def expect(holds: object, what: str, *evidence: object) -> None:
