@@ -1,10 +1,10 @@
 //! Why a node did not do what it was asked. Each write error says whether the state may have changed.
 
+use quorate_archive::ArchiveError;
 use quorate_base::account::NoRoom;
 pub use quorate_consensus::Outcome;
 use quorate_consensus::{Member, NodeId};
 
-use crate::archive::ArchiveError;
 use crate::codec::NeedsNewerFormat;
 
 /// The accessor that Consul gives a token that nobody could confirm.

@@ -32,10 +32,9 @@ mod tables;
 mod timeline;
 mod topic;
 mod types;
-pub mod upgrade;
 
 pub use apply::{
-    QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, TXN_ANSWER_BYTES_MAX, validate_meta, validate_query, validate_tags,
+    QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, TXN_ANSWER_BYTES_MAX, upgrade, validate_meta, validate_query, validate_tags,
 };
 pub use command::*;
 pub use history::Author;

@@ -21,7 +21,6 @@ use crate::acl::Acl;
 use crate::local::workers::Workers;
 use crate::role::Role;
 use crate::routing::LeaderWait;
-use crate::server::refused;
 use crate::store::Store;
 
 /// How often a write is authorised again, because other writes have changed what it replaces.
@@ -57,7 +56,7 @@ impl Writes {
                 return Ok(response);
             }
             let authorised = self.acl.authorise(permissions, operation)?;
-            match self.role.commit(&authorised, operation, *term, wait).await?.unwrap_or_else(refused) {
+            match self.role.commit(&authorised, operation, *term, wait).await?? {
                 Response::Refused(StateRefusal::Outdated) if retries.next().is_some() => {}
                 response => return Ok(response),
             }

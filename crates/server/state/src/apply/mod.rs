@@ -25,6 +25,7 @@ mod sessions;
 mod txn;
 mod txn_catalog;
 mod undo;
+pub mod upgrade;
 mod virtual_ips;
 
 use crate::effects::Effects;

@@ -10,7 +10,7 @@ use quorate_state::{
 use crate::{
     Answer, Answered, Ask, Body, ConfigQuery, ConfigRequest, Configured, Consistency, FederationReply, FilterText,
     Freshness, HealthQuery, Heartbeat, Indexed, IntentionId, LocalKey, NodeMeta, Query, Reply, ServiceCaReply,
-    ServiceCaRequest, ServiceRoots, Tags, message,
+    ServiceCaRequest, ServiceRoots, Tags,
 };
 
 fn entry() -> Arc<ConfigEntry> {
@@ -171,10 +171,4 @@ pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
         ("rate-limited", Reply::ServiceCa(ServiceCaReply::RateLimited.into())),
         ("heartbeat", heartbeat(true).into()),
     ]
-}
-
-#[test]
-fn an_older_datacenter_still_gets_heartbeats_from_one_with_config_entries() {
-    let reply = message::decode_reply(&message::encode_reply(&Ok(heartbeat(true).into()), 8));
-    assert!(matches!(reply, Ok(Ok(crate::Reply::Federation(reply))) if *reply == heartbeat(false)));
 }

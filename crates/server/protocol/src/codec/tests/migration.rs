@@ -37,13 +37,15 @@ pub(crate) fn finished() -> (&'static str, Record) {
 
 #[test]
 fn calls_keep_their_bytes() {
+    // Release 0.1.3 names the first format of each call, and reads it in any later one.
+    let in_baseline = |bytes: &[u8]| [&[17], &bytes[1..]].concat();
     let report = Report { epoch: 6, is_drained: true, consul_servers: 3 };
     for (request, bytes) in [
         (MigrationRequest::Follow { seen: Some(7), report }, &[11, 1, 1, 7, 6, 1, 3][..]),
         (MigrationRequest::Reports, &[11, 2]),
         (MigrationRequest::Unsupported, &[14, 3]),
     ] {
-        assert_eq!(request.encode(), bytes);
+        assert_eq!(request.encode(), in_baseline(bytes));
         assert_eq!(MigrationRequest::decode(bytes), Ok(request));
     }
     for (reply, bytes) in [
@@ -52,7 +54,7 @@ fn calls_keep_their_bytes() {
         (MigrationReply::Finished, &[12, 3]),
         (MigrationReply::Unsupported([("a".to_owned(), 5)].into()), &[14, 4, 1, 1, b'a', 5]),
     ] {
-        assert_eq!(reply.encode(), bytes);
+        assert_eq!(reply.encode(), in_baseline(bytes));
         assert_eq!(MigrationReply::decode(bytes), Ok(reply));
     }
 }
