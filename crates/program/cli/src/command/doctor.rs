@@ -120,7 +120,7 @@ pub(super) enum Unreported {
     TimedOut,
 }
 
-/// Reports that a snapshot has been saved and verified. It is no error if the agent has no doctor, like those of Consul.
+/// Reports that a snapshot has been saved and verified. It is no error if the agent has no doctor, as with Consul.
 pub(super) async fn report_backup(client: &Client, freshness: Freshness) -> Result<(), Unreported> {
     let route = format!("{ROUTE}/backup");
     let report = async {

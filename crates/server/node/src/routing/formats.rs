@@ -7,8 +7,8 @@ use super::Router;
 impl Router {
     /// The format of requests that need no newer one. The reply has it too, and lacks what was added later.
     ///
-    /// It is the active format as the servers announce it: a client agent has no state, and a server forwards most while
-    /// its own is behind.
+    /// It is the active format as the servers announce it: a client agent has no state, and a server forwards most
+    /// while its own is behind.
     pub(super) fn format(&self) -> Format {
         let active = self.peers().and_then(|peers| peers.format_finalized());
         active.map_or(FORMAT_BASELINE, |active| active.min(self.local.format_newest).max(FORMAT_BASELINE))

@@ -3,9 +3,8 @@
 use std::sync::Weak;
 
 use quorate_gossip::Gossip;
-use quorate_gossip::pool::Member;
 use quorate_peer::{Identity, Role, SharedSecret};
-use quorate_protocol::tags;
+use quorate_protocol::tags::{self, Member};
 use quorate_state::FORMAT_OF_JOINING;
 
 use crate::federation::wan::Wan;
@@ -26,13 +25,12 @@ impl SharedSecret for GossipKeys {
         let in_wan =
             || self.wan.as_ref()?.upgrade()?.gossip().member(&format!("{}.{}", caller.name, caller.datacenter));
         let members = || self.lan.member(&caller.name).into_iter().chain(in_wan());
-        self.lan.requires_key() && !members().any(|it| has_proved_by_gossip(&it, caller))
+        self.lan.requires_key() && !members().any(|it| has_proved_by_gossip(&Member::from(&it), caller))
     }
 }
 
 /// Release 0.1.3 can't answer a challenge. Only a member that has the key can have announced it, with its random id.
 fn has_proved_by_gossip(member: &Member, caller: &Identity) -> bool {
-    let tags = member.tags();
-    tags::format_of(&tags, caller.id).is_some_and(|format| format < FORMAT_OF_JOINING)
-        && (caller.role == Role::Client || tags::is_server(&tags))
+    tags::format_of(&member.tags, caller.id).is_some_and(|format| format < FORMAT_OF_JOINING)
+        && (caller.role == Role::Client || tags::is_server(&member.tags))
 }

@@ -4,8 +4,8 @@
 //! has the format of its request. An error in a reply keeps everything that the caller acts on: whether a write may
 //! have been carried out, who leads, whether to try again.
 //!
-//! No message is written in a format before [`FORMAT_BASELINE`]. Release 0.1.3 sends some requests in older ones, down to
-//! the first, but it reads a reply in any format that it knows.
+//! No message is written in a format before [`FORMAT_BASELINE`]. Release 0.1.3 sends some requests in older ones,
+//! down to the first, but it reads a reply in any format that it knows.
 
 mod doctor;
 mod federation;

@@ -42,7 +42,13 @@ wire_struct!(TooManyWatches { limit });
 wire_struct!(Busy { limit });
 wire_enum!(Outcome { 1 = Unchanged, 2 = Unknown });
 
-wire_enum!(StateRefusal { 1 = InvalidSession(id), 2 = Invalid(reason), 3 = NotPrimary, 4 = Fenced, 5 = Outdated since 19 });
+wire_enum!(StateRefusal {
+    1 = InvalidSession(id),
+    2 = Invalid(reason),
+    3 = NotPrimary,
+    4 = Fenced,
+    5 = Outdated since 19,
+});
 
 impl Wire for ProposeError {
     fn put(&self, out: &mut Writer<'_>) {

@@ -2,8 +2,8 @@
 //! ([`Handle::start`](crate::Handle::start)).
 //!
 //! The duties start once the leader's state includes everything committed before and has the baseline format. They
-//! stop when it is no longer leader. Whatever they propose is committed in the leader's own term or not at all. So a leader that was deposed but doesn't
-//! know it yet can't interfere with the duties of the next one.
+//! stop when it is no longer leader. Whatever they propose is committed in the leader's own term or not at all. So a
+//! leader that was deposed but doesn't know it yet can't interfere with the duties of the next one.
 
 mod acl;
 mod history;

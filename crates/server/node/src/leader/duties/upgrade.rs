@@ -61,7 +61,7 @@ fn format_of_new_cluster(leader: &Leader, answers: &[(NodeId, Member, Readable)]
     newest.fold(leader.local.format_of_new_cluster, Format::min).max(FORMAT_BASELINE)
 }
 
-/// A server stops at a format that it can't read, so the baseline needs a majority that reads it, and no voter that doesn't.
+/// A server stops at a format that it can't read. So a majority must read the baseline, and no voter may refuse it.
 fn check_voters(members: &Membership, answers: &[(NodeId, Member, Readable)]) -> Result<(), Obstacle> {
     let outdated = answers.iter().find(|(id, _, answer)| *answer == Readable::Outdated && members.is_voter(*id));
     if let Some((id, member, _)) = outdated {

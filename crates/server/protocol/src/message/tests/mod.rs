@@ -1,7 +1,7 @@
 //! What messages promise: every request and reply is read back, damage is refused, and released bytes never change.
 //!
-//! `v1-baseline17.txt` has every message of the baseline, and `v1-formatN.txt` what format N added. Before the baseline,
-//! only the requests of those files and of `v1.txt` are still read.
+//! `v1-baseline17.txt` has every message of the baseline, and `v1-formatN.txt` what format N added. Of the formats
+//! before the baseline, only requests are still read.
 
 mod added;
 mod doctor;
