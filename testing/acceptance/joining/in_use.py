@@ -3,17 +3,15 @@
 import shlex
 
 from lib.checks import same
-from lifecycle import application
+from lifecycle import STABLE, application
 from nodes import COMMAND, Node, World, alive, until, until_whole
 from strangers import KEY, is_shut_out
 
-QUICK = '-hcl=autopilot { server_stabilization_time = "1s" }'
-
 
 def open_cluster(world: World, prefix: str, *flags: str) -> tuple[list[Node], list[Node]]:
-    first = world.add(f"{prefix}1", "-server", "-bootstrap-expect=3", QUICK, *flags).up()
+    first = world.add(f"{prefix}1", "-server", "-bootstrap-expect=3", STABLE, *flags).up()
     joining = [f"-retry-join={first.address}", *flags]
-    servers = [first, *(world.add(f"{prefix}{it}", "-server", "-bootstrap-expect=3", QUICK, *joining).up() for it in [2, 3])]
+    servers = [first, *(world.add(f"{prefix}{it}", "-server", "-bootstrap-expect=3", STABLE, *joining).up() for it in [2, 3])]
     clients = [world.add(f"{prefix}{it}", *joining).up() for it in [4, 5]]
     until_whole(servers, clients)
     return servers, clients
@@ -26,16 +24,25 @@ def restart(node: Node, arguments: list[str]) -> None:
     node.up()
 
 
+def make_cluster(world: World, first: Node) -> list[list[str]]:
+    """Returns the arguments for servers and for client agents."""
+    restart(first, ["-server", "-init"])
+    world.token = (first.data / "management-token").read_text().strip()
+    return [shlex.split(command) for command in COMMAND.findall(first.printed())]
+
+
 def secure_servers(world: World, servers: list[Node]) -> list[str]:
     """Returns the arguments for client agents."""
     first, *others = servers
-    restart(first, ["-server", "-init"])
-    world.token = (first.data / "management-token").read_text().strip()
-    for_servers, for_clients = map(shlex.split, COMMAND.findall(first.printed()))
+    for_servers, for_clients = make_cluster(world, first)
     for server in others:
         restart(server, for_servers)
         until("it is ready", lambda server=server: server.request("GET", "/v1/status/raft-health")[0] == 200)
     return for_clients
+
+
+def until_writable(node: Node) -> None:
+    until("it takes writes without a token", lambda: node.request("PUT", "/v1/kv/a", b"", token="")[0] == 200)
 
 
 def until_closed(server: Node) -> None:
@@ -47,6 +54,8 @@ def an_open_cluster_is_secured_with_one_restart_a_host(world: World) -> None:
     first = servers[0]
     stranger = world.add("i6", "-server", "-insecure", f"-retry-join={first.address}", "-non-voting-server").up()
     other.quorate("services", "register", "-name=db", "-port=3306")
+    before, meanwhile = (str(world.directory / name) for name in ["before.snap", "meanwhile.snap"])
+    first.quorate("snapshot", "save", before)
 
     with application(app, ""):
         for_clients = secure_servers(world, servers)
@@ -72,8 +81,59 @@ def an_open_cluster_is_secured_with_one_restart_a_host(world: World) -> None:
     is_shut_out(stranger, first)
 
     assert "acl policy delete -name=open-access" in first.quorate("cluster", "status")
+    # A restore neither takes the anonymous access away nor brings it back.
+    first.quorate("snapshot", "restore", before)
+    same(first.request("PUT", "/v1/kv/a", b"", token="")[0], 200)
+    first.quorate("snapshot", "save", meanwhile)
     first.quorate("acl", "policy", "delete", "-name=open-access")
+    first.quorate("snapshot", "restore", meanwhile)
     same(app.request("PUT", "/v1/kv/a", b"", token="")[0], 403)
+
+
+def a_server_without_which_there_is_no_majority_joins(world: World) -> None:
+    (first, second, third), (app, _) = open_cluster(world, "m", "-insecure")
+    for_servers, _ = make_cluster(world, first)
+    third.kill()
+    until("it has failed", lambda: third.name not in alive(first))
+    same(len(first.get("/v1/status/peers")), 3)
+    second.stop()
+    until("there is no leader", lambda: first.get("/v1/status/leader") == "")
+    second.set_arguments(for_servers)
+    second.up()
+    until("it is admitted", lambda: second.kept()["token"])
+    until_writable(app)
+
+
+def securing_goes_on_without_the_first_server(world: World) -> None:
+    (lost, second, third), (early, late) = open_cluster(world, "h", "-insecure")
+    restart(early, make_cluster(world, lost)[1])
+    lost.kill()
+    for_servers, for_clients = make_cluster(world, second)
+    restart(third, for_servers)
+    restart(late, for_clients)
+    until_closed(second)
+    until_writable(early)
+    same(early.kept()["roots"], second.kept()["roots"])
+
+
+def all_servers_make_the_cluster_at_once(world: World) -> None:
+    servers, clients = open_cluster(world, "a", "-insecure")
+    for server in servers:
+        server.kill()
+        server.set_arguments(["-server", "-init"])
+    for server in servers:
+        server.start()
+    # One that finds the cluster made says so, and takes a token.
+    until("all have decided", lambda: all(COMMAND.search(it.printed()) or not it.is_running() for it in servers))
+    makers = [server for server in servers if server.is_running()]
+    world.token = (makers[0].data / "management-token").read_text().strip()
+    for server in set(servers) - set(makers):
+        server.set_arguments(invited(makers[0], "-server"))
+        server.up()
+    for client, maker in zip(clients, [makers[0], makers[-1]], strict=True):
+        restart(client, shlex.split(COMMAND.findall(maker.printed())[1]))
+    until_closed(makers[0])
+    until_whole(servers, clients)
 
 
 def a_cluster_with_a_gossip_key_stays_closed_meanwhile(world: World) -> None:
@@ -92,11 +152,17 @@ def a_cluster_with_a_gossip_key_stays_closed_meanwhile(world: World) -> None:
 def securing_refuses_what_would_cut_somebody_off(world: World) -> None:
     servers, (client, _) = open_cluster(world, "c", "-insecure")
     first, second, third = servers
+    client.kill()
+    client.set_arguments(["-server", "-init"])
+    assert "is that of a client agent" in client.refusal()
+    client.set_arguments(["-insecure"])
+    client.up()
     first.stop()
     for flag, remedy in [
         ("-client=0.0.0.0", "set addresses.http"),
         ("-hcl=connect { enabled = true }", "set default_intention_policy"),
-        ("-hcl=acl { enabled = true }", "set acl.default_policy"),
+        ("-hcl=acl { enabled = true }", "set acl.default_policy to deny"),
+        ('-hcl=acl { enabled = true default_policy = "allow" }', "denies by default"),
     ]:
         first.set_arguments(["-server", "-init", flag])
         assert remedy in first.refusal()
@@ -119,6 +185,9 @@ def securing_refuses_what_would_cut_somebody_off(world: World) -> None:
 
 STORIES = [
     an_open_cluster_is_secured_with_one_restart_a_host,
+    a_server_without_which_there_is_no_majority_joins,
+    securing_goes_on_without_the_first_server,
+    all_servers_make_the_cluster_at_once,
     a_cluster_with_a_gossip_key_stays_closed_meanwhile,
     securing_refuses_what_would_cut_somebody_off,
 ]

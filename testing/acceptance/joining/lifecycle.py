@@ -11,6 +11,7 @@ from nodes import ENVIRONMENT, Node, World, alive, invited, until, until_whole
 from server import QUORATE_BIN
 
 LIFETIME_SECONDS = 10
+STABLE = '-hcl=autopilot { server_stabilization_time = "1s" }'
 QUICK = f'-hcl=certificate_ttl = "{LIFETIME_SECONDS}s" autopilot {{ server_stabilization_time = "1s" }}'
 
 
@@ -67,8 +68,11 @@ def a_cluster_outlives_its_servers_certificates_and_keys(world: World) -> None:
     same(app.request("PUT", "/v1/kv/other/key", b"", token=token)[0], 403)
     same(app.request("PUT", "/v1/agent/service/register", {"Name": "db"}, token=token)[0], 403)
     same(laptop.kept()["ca_key"], None)
+    stranger = first.quorate("cluster", "app-token", "db")
 
     with application(app, token):
+        (session,) = app.get("/v1/session/list")
+        same(app.request("PUT", f"/v1/session/destroy/{session['ID']}", token=stranger)[0], 403)
         laptop.stop()
         stopped_at, before = time.monotonic(), {node: node.certificate() for node in [*servers, app]}
         until("all have renewed", lambda: all(node.certificate() != old for node, old in before.items()))
@@ -128,6 +132,49 @@ def a_removed_node_is_out_at_once(world: World) -> None:
     until_whole([server], [client])
 
 
+def a_server_finds_those_that_joined_after_it(world: World) -> None:
+    first, for_servers, _ = world.init("j1", STABLE)
+    early, late = (world.add(name, *for_servers, STABLE).up() for name in ["j2", "j3"])
+    until_whole([first, early, late], [])
+    until("it has saved them", lambda: len(early.kept()["servers"]) == 3)
+    early.kill()
+    first.quorate("cluster", "rotate")
+    first.kill()
+    early.up()
+    until("the two are a majority", lambda: early.request("PUT", "/v1/kv/a", b"")[0] == 200)
+
+
+def a_full_disk_cuts_no_node_off(world: World) -> None:
+    server, _, for_clients = world.init("v1")
+    client = world.add("v2", *for_clients)
+    client.data.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", client.data], check=True)
+    try:
+        until_whole([server], [client.up()])
+        with contextlib.suppress(OSError):
+            (client.data / "filler").write_bytes(bytes(2 << 20))
+        server.quorate("cluster", "rotate")
+        assert client.kept()["gossip_keys"] != server.kept()["gossip_keys"]
+        (client.data / "filler").unlink()
+        until("it has saved them", lambda: client.kept()["gossip_keys"] == server.kept()["gossip_keys"])
+    finally:
+        client.kill()
+        subprocess.run(["umount", "--lazy", client.data], check=True)
+
+
+def a_running_node_keeps_its_name(world: World) -> None:
+    server, _, for_clients = world.init("n1")
+    client = world.add("n2", *for_clients).up()
+    until_whole([server], [client])
+    twin = world.add("n3")
+    twin.name = client.name
+    twin.set_arguments(for_clients)
+    assert "a different machine runs under the name" in twin.refusal()
+    client.stop()
+    assert "a different machine runs under the name" in twin.refusal()
+    until_whole([server], [client.up()])
+
+
 def machines_start_unattended_in_any_order(world: World) -> None:
     printed = subprocess.check_output([QUORATE_BIN, "cluster", "secrets"], env=ENVIRONMENT, text=True)
     secrets = dict(line.split("=") for line in printed.splitlines() if not line.startswith("#"))
@@ -154,6 +201,7 @@ def machines_start_unattended_in_any_order(world: World) -> None:
     first.start()
     until("it waits", lambda: "waiting for more of the init.servers" in first.printed()[before:])
     for server in others:
+        del server.environment["QUORATE_INIT_SECRET"]
         server.up()
     until("it has been refused", lambda: not first.is_running())
     assert "the join token is used up" in first.printed()[before:]
@@ -199,6 +247,9 @@ STORIES = [
     a_restore_locks_nobody_out_and_lets_nobody_in,
     a_cluster_outlives_its_servers_certificates_and_keys,
     a_removed_node_is_out_at_once,
+    a_server_finds_those_that_joined_after_it,
+    a_full_disk_cuts_no_node_off,
+    a_running_node_keeps_its_name,
     machines_start_unattended_in_any_order,
     a_lone_server_becomes_the_first_with_its_data,
 ]

@@ -109,6 +109,9 @@ def an_agent_is_open_only_if_somebody_says_so(world: World) -> None:
     lone = world.add("o1", "-server", "-bootstrap-expect=1").up()
     same({port.split()[1].split(":")[0] for port in lone.ports()}, {"127.0.0.1"})
     lone.quorate("kv", "put", "a", "1")
+    lone.stop()
+    lone.set_arguments(["-server", f"-bind={lone.address}"])
+    assert "was closed to strangers when it last ran" in lone.refusal()
 
     server = world.add("o2")
     reachable = ["-server", "-bootstrap-expect=1", f"-bind={server.address}"]
@@ -125,6 +128,17 @@ def an_agent_is_open_only_if_somebody_says_so(world: World) -> None:
     server.set_arguments(reachable)
     agents.leader_of([server.up()])
     same(server.attempt("doctor").returncode, 3)
+
+
+def an_old_cluster_with_acls_admits_no_server_without_a_secret(world: World) -> None:
+    server = world.add("e1", "-server", "-bootstrap-expect=1", "-insecure").up()
+    server.quorate("kv", "put", "secret", "yes")
+    server.stop()
+    server.set_arguments(["-server", f"-bind={server.address}", '-hcl=acl { enabled = true default_policy = "deny" }'])
+    stranger = world.add("e2", "-server", "-insecure", f"-retry-join={server.up().address}").up()
+    until("the leader has seen it", lambda: "none is admitted" in server.printed())
+    same(len(server.get("/v1/status/peers")), 1)
+    assert stranger.request("GET", "/v1/kv/secret?stale")[0] != 200
 
 
 def a_gossip_key_protects_the_server_port(world: World) -> None:
@@ -148,7 +162,7 @@ def a_gossip_key_protects_the_server_port(world: World) -> None:
     other = world.add("k4", *forgetful, f"-encrypt={OTHER_KEY}").up()
     other.stop()
     other.set_arguments([*forgetful, "-encrypt="])
-    assert "had a gossip key and now has none" in other.refusal()
+    assert "was closed to strangers when it last ran" in other.refusal()
 
 
 def a_client_follows_the_servers_policy(world: World) -> None:
@@ -172,6 +186,7 @@ STORIES = [
     no_port_of_a_joined_cluster_serves_a_stranger,
     wrong_tokens_and_false_servers_are_refused,
     an_agent_is_open_only_if_somebody_says_so,
+    an_old_cluster_with_acls_admits_no_server_without_a_secret,
     a_gossip_key_protects_the_server_port,
     a_client_follows_the_servers_policy,
 ]

@@ -18,7 +18,6 @@ use crate::local::Local;
 use crate::machine::Budget;
 use crate::outbound::Outbound;
 use crate::secret::Statement;
-use crate::tls::NO_TLS;
 use crate::wire::{Greeting, PROTOCOL, SECURED, VERSION_NEWEST, VERSION_OLDEST};
 
 /// How long a name server may take.
@@ -100,16 +99,16 @@ impl Dialler {
         if !tls.is_used() {
             return Ok(stream);
         }
-        let stream = match request_tls(stream, SECURED).await {
-            // That server has yet to join.
-            Err(DialProblem::Denied(text)) if tls.is_open && text == NO_TLS => {
-                return Ok(connect(&self.local.host, &[address]).await?.0);
-            }
-            requested => requested?,
+        let secured = async {
+            let stream = request_tls(stream, SECURED).await?;
+            let secured = tls.connect(stream, self.local.tls.issued(), self.remote.as_deref()).await;
+            Ok(secured.map_err(GreetError::from).inspect_err(|error| self.notice_refusal(error))?)
         };
-        let secured =
-            tls.connect(stream, self.local.tls.issued(), self.remote.as_deref()).await.map_err(GreetError::from);
-        Ok(secured.inspect_err(|error| self.notice_refusal(error))?)
+        match secured.await {
+            // That server has yet to join, or has a root that this node has yet to fetch.
+            Err(_) if tls.is_open => Ok(connect(&self.local.host, &[address]).await?.0),
+            secured => secured,
+        }
     }
 
     /// A server that refuses our certificate sends an alert: in TLS 1.2 during the handshake, in 1.3 after it.

@@ -59,7 +59,7 @@ pub use self::gossip::GossipSettings;
 pub use self::grpc::GrpcSettings;
 pub use self::http::{HttpSettings, HttpTimeouts, SocketAccess};
 pub use self::node_tls::NodeTls;
-pub use self::openness::{Openness, remembers_members};
+pub use self::openness::{CLOSED_FILE, Openness, remembers_members};
 pub use self::peers::PeerSettings;
 pub use self::process::level_by_name;
 pub use self::process::{LogFileSettings, LogSettings, ProcessSettings, SyslogFacility, TelemetrySettings};

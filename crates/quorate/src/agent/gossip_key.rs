@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use quorate_base::{Host, text_file};
 use quorate_config::Settings;
-use quorate_config::settings::{Mode, Openness};
+use quorate_config::settings::Mode;
 use quorate_gossip::keyring::{self, Key, Keyring};
 
 use super::data_directory::gossip_directory;
@@ -25,17 +25,6 @@ fn directory(settings: &Settings) -> Option<PathBuf> {
 pub(super) fn kept(settings: &Settings) -> anyhow::Result<Option<Keyring>> {
     let Some(directory) = directory(settings).filter(|_| settings.gossip.keeps_keys) else { return Ok(None) };
     Keyring::load(&*Host::real().disk, &directory).with_context(|| directory.join(keyring::FILE).display().to_string())
-}
-
-/// Refuses to run open because a key has gone missing, as with an empty variable.
-pub(super) fn check_not_lost(settings: &Settings) -> anyhow::Result<()> {
-    let has_none =
-        settings.openness == Openness::Inherited && settings.gossip.key.is_none() && kept(settings)?.is_none();
-    anyhow::ensure!(
-        !(has_none && was_configured(settings)?),
-        "this agent had a gossip key and now has none, so any machine could join; set encrypt again, or add -insecure"
-    );
-    Ok(())
 }
 
 /// Whether a key was configured at the last start.

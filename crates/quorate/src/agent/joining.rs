@@ -9,8 +9,9 @@ use quorate_base::{Host, text_file};
 use quorate_ca::InitSecret;
 use quorate_cli::MANAGEMENT_TOKEN_FILE;
 use quorate_config::Settings;
-use quorate_config::settings::{Mode, Openness, remembers_members};
+use quorate_config::settings::{CLOSED_FILE, Mode, Openness, remembers_members};
 use quorate_node::{Enrolment, Entry, Handle, InUse, Init, Joiner, Membership};
+use tracing::warn;
 
 use super::data_directory::{gossip_directory, has_log};
 use super::gossip_key;
@@ -28,7 +29,7 @@ pub(super) fn primary(settings: &Settings) -> Option<String> {
     membership(settings).and_then(|it| it.primary().map(str::to_owned)).or_else(|| settings.federation.primary.clone())
 }
 
-/// Refuses a new agent that anybody could join, although nobody has said so.
+/// Refuses an agent that anybody could join, although nobody has said so and it has not run like that before.
 pub(super) fn check_openness(settings: &Settings) -> anyhow::Result<()> {
     let Openness::Unintended(address) = settings.openness else { return Ok(()) };
     // A server on its own runs without its ports if the address is not of this machine.
@@ -37,21 +38,48 @@ pub(super) fn check_openness(settings: &Settings) -> anyhow::Result<()> {
     if settings.is_sole_server() && !settings.cluster.joins_others() && is_foreign() {
         return Ok(());
     }
+    let was_closed = matches!(&settings.mode, Mode::Disk(directory) if directory.join(CLOSED_FILE).exists());
+    let change = if was_closed { "this agent was closed to strangers when it last ran, and now " } else { "" };
     anyhow::bail!(
-        "any machine that reaches {address} could join this agent's cluster, and read and change all its data; \
+        "{change}any machine that reaches {address} could join this agent's cluster, and read and change all its data; \
          make a secure cluster with `quorate agent -server -init` and join it with -join-token, or set a gossip key \
          with -encrypt; to run open, add -insecure or set QUORATE_INSECURE=1"
     )
 }
 
+/// Notes whether the ports are closed, so that a lost key or a new address doesn't open them at the next start.
+pub(super) fn record_openness(settings: &Settings, host: &Host, directory: &Path) {
+    let file = directory.join(CLOSED_FILE);
+    let recorded = match (settings.openness, file.exists()) {
+        _ if settings.mode == Mode::Dev => return,
+        (Openness::Alone | Openness::Closed, false) => text_file::replace(&*host.disk, directory, CLOSED_FILE, ""),
+        (Openness::Open, true) => host.disk.remove(&file),
+        _ => return,
+    };
+    if let Err(error) = recorded {
+        warn!(file = %file.display(), %error, "can't note whether this agent is closed to strangers");
+    }
+}
+
+/// Whether a new server may get all data. With ACLs, it must prove a secret unless somebody has said otherwise.
+pub(super) fn admits_servers(settings: &Settings, has_acls: bool, tls: &quorate_peer::Tls) -> bool {
+    settings.openness != Openness::Inherited || !has_acls || tls.verifies_callers()
+}
+
 /// Refuses to take a data directory out of the cluster that it is in.
 pub(super) fn check_data(settings: &Settings) -> anyhow::Result<()> {
-    let Some((joiner, directory)) = unjoined_server(settings)? else { return Ok(()) };
+    let Some((joiner, directory)) = unjoined(settings)? else { return Ok(()) };
     // The log is not read, because `validate` may run as root, and beside the agent.
     let has_others = remembers_members(&*Host::real().disk, &gossip_directory(directory));
     let has_lost_key = gossip_key::kept(settings)?.is_none() && gossip_key::was_configured(settings)?;
+    let has_log = has_log(&Host::real(), directory)?;
     let directory = directory.display();
     match joiner.entry() {
+        Some(Entry::Init(_)) if has_others && !has_log => anyhow::bail!(
+            "{directory} is that of a client agent, which would leave its cluster for an empty one; to secure the \
+             cluster, start on one of its servers; to make a new one here, move the directory aside"
+        ),
+        _ if !has_log => Ok(()),
         _ if !settings.cluster.is_server => {
             anyhow::bail!("{directory} has the data of a server; use a token for servers, or move it aside")
         }
@@ -66,22 +94,24 @@ pub(super) fn check_data(settings: &Settings) -> anyhow::Result<()> {
     }
 }
 
-/// The way in and the data directory of a node that has a log, and has yet to join or to make its cluster.
-fn unjoined_server(settings: &Settings) -> anyhow::Result<Option<(&Joiner, &Path)>> {
+/// The way in and the data directory of a node that has yet to join or to make its cluster.
+fn unjoined(settings: &Settings) -> anyhow::Result<Option<(&Joiner, &Path)>> {
     let (Some(joiner), Mode::Disk(directory)) = (settings.certificates.joiner(), &settings.mode) else {
         return Ok(None);
     };
-    let host = Host::real();
     let files = quorate_config::introduced::files(directory);
-    let kept = Membership::load(&*host.disk, &files).with_context(|| files.0.display().to_string())?;
+    let kept = Membership::load(&*Host::real().disk, &files).with_context(|| files.0.display().to_string())?;
     let has_joined = kept.is_some_and(|kept| kept.has_joined() && !(kept.is_founding() && kept.is_open()));
-    Ok((!has_joined && has_log(&host, directory)?).then_some((joiner, directory)))
+    Ok((!has_joined).then_some((joiner, directory)))
 }
 
 /// The cluster with other nodes that this server belongs to, if it is about to be secured.
 pub(super) fn in_use(settings: &Settings) -> anyhow::Result<Option<InUse>> {
-    let Some((_, directory)) = unjoined_server(settings)? else { return Ok(None) };
+    let Some((_, directory)) = unjoined(settings)? else { return Ok(None) };
     let host = Host::real();
+    if !has_log(&host, directory)? {
+        return Ok(None);
+    }
     // If the log can't be read, the node's start says why.
     let others = Recovery::new(directory).map(|recovery| recovery.plan.dropped).unwrap_or_default();
     if others.is_empty() && !remembers_members(&*host.disk, &gossip_directory(directory)) {

@@ -48,7 +48,6 @@ pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<Vec<String>
         settings.lease.as_ref().map_or(Ok(()), |own| lease::Prepared::new(own, &Host::real()).map(drop)),
         check_data(settings),
         key,
-        gossip_key::check_not_lost(settings),
         consul::check(settings).map(|warnings| review.warnings.extend(warnings)),
         last_seen::check(settings),
     ];

@@ -191,6 +191,7 @@ fn claim<'a>(settings: &'a Settings, adopted: Option<&Adopted>, log: &Log) -> an
     if let (Mode::Disk(directory), None) = (&settings.mode, adopted) {
         data_directory::prepare(&host, directory).with_context(|| format!("data directory {}", directory.display()))?;
     }
+    joining::record_openness(settings, &host, &directory);
     let id = identity.keep(&host, &directory)?;
     log.print(&banner::of(settings, id, &sockets.ports));
     info!(version = version::QUORATE, revision = BUILD.revision, node = settings.node.name, %id, data = banner::data(settings), "starting");
@@ -336,7 +337,8 @@ async fn start_node(
     let has_log = data_directory::has_log(host, directory)?;
     let config = node_config(settings, base.id, raft_directory(directory), tokens.in_use.clone(), metrics.clone());
     let starts_relaxed = enrolled.is_some_and(|enrolled| enrolled.enrolment.admits_anonymous());
-    let config = Config { issuing: certificates::issuing(settings, host)?, starts_relaxed, ..config };
+    let admits_servers = joining::admits_servers(settings, config.acl.is_some(), &tls);
+    let config = Config { issuing: certificates::issuing(settings, host)?, starts_relaxed, admits_servers, ..config };
     if let Some(consensus) = &config.consensus {
         peers_file::recover(host, directory, consensus)?;
     }

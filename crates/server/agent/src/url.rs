@@ -131,7 +131,7 @@ impl Url {
 
     /// The URL for the `Referer` header of the next request: a different host may get it.
     pub(crate) fn referrer(&self) -> String {
-        shown(&self.to_string())
+        Self { user: None, query: None, fragment: None, ..self.clone() }.to_string()
     }
 }
 
@@ -160,11 +160,16 @@ impl fmt::Display for Url {
 }
 
 /// A valid URL as it was written, without the parts that carry credentials: user, password, query and fragment.
+///
+/// A password with an unescaped `/` makes its `@` part of the path. So nothing before that is shown either.
 pub(crate) fn shown(text: &str) -> String {
     let text = text.split(['?', '#']).next().unwrap_or_default();
     let Some((scheme, rest)) = text.split_once("//") else { return text.to_owned() };
-    let host_at = rest.split('/').next().and_then(|authority| authority.rfind('@')).map_or(0, |at| at + 1);
-    format!("{scheme}//{}", &rest[host_at..])
+    match rest.rsplit_once('@') {
+        Some((before, after)) if before.contains('/') => format!("{scheme}//…@{after}"),
+        Some((_, after)) => format!("{scheme}//{after}"),
+        None => text.to_owned(),
+    }
 }
 
 /// A URL as it was written, but with a different host and port.
@@ -337,7 +342,7 @@ mod tests {
     #[test]
     fn credentials_are_not_shown() {
         for (text, masked) in [
-            ("http://u:p@h:1/a@b:c", "http://h:1/a@b:c"),
+            ("http://u:1/p@h:1/a", "http://…@h:1/a"),
             ("http://u:p@q@h#x", "http://h"),
             ("http://key@h/", "http://h/"),
             ("http://h/?a:b@c", "http://h/"),

@@ -339,6 +339,8 @@ async fn scripts_go_by_their_exit_code() {
     assert_result(&result, Critical, "fork/exec /nonexistent: no such file or directory");
     let result = run(r#"{"Name":"c","Args":["no-such-program"],"Interval":"1s"}"#).await;
     assert_result(&result, Critical, "exec: \"no-such-program\": executable file not found in $PATH");
+    let result = run(r#"{"Name":"c","Args":["mysqladmin ping -psesame"],"Interval":"1s"}"#).await;
+    assert_result(&result, Critical, "exec: \"mysqladmin …\": executable file not found in $PATH");
     let result = run(r#"{"Name":"c","Args":[""],"Interval":"1s"}"#).await;
     assert_result(&result, Critical, "exec: no command");
     let result = run(r#"{"Name":"c","Args":["/bin/echo","a\u0000b"],"Interval":"1s"}"#).await;

@@ -58,7 +58,7 @@ pub use quorate_consensus::{
 
 pub use self::acl::limits::RequestLimits;
 pub use self::acl::{Acl, AclConfig, AgentToken, AgentTokens, DownPolicy, checked_template};
-pub use self::certificates::agent_ca::{Introducer, Issuing, Newcomer, OPEN_POLICY};
+pub use self::certificates::agent_ca::{Introducer, Issuing, Newcomer};
 pub use self::certificates::enrolment::{
     Credential, Enrolment, Entry, InUse, Init, IssuedFiles, Joiner, Membership, Renewal,
 };

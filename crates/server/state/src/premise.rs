@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::{Check, Node, PreparedQuery, Service, Session, SessionId, State};
+use crate::{Check, Key, Node, PreparedQuery, Service, Session, SessionId, State};
 
 /// Something that held when a write was authorised.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,5 +120,10 @@ impl<'a> Witness<'a> {
     /// A session, for its node. That never changes, and its id is never used again.
     pub fn session(&self, id: SessionId) -> Option<&'a Arc<Session>> {
         self.state.session(id)
+    }
+
+    /// The keys that a session holds. It needs no premise: a key that is acquired later was free before.
+    pub fn keys_held_by(&self, id: SessionId) -> impl Iterator<Item = &'a Key> + use<'a> {
+        self.state.keys.held_by(id)
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate_api::client::{Client, Query};
 use quorate_ca::InitSecret;
-use quorate_node::OPEN_POLICY;
+use quorate_state::OPEN_POLICY_NAME;
 use serde::Deserialize;
 
 pub use self::tokens::Place;
@@ -103,14 +103,14 @@ fn waiting_for(Overview { open, behind, .. }: &Overview) -> String {
 
 /// Without the permission to read policies, nothing is known.
 async fn has_open_policy(client: &Client) -> bool {
-    let path = format!("/v1/acl/policy/name/{OPEN_POLICY}");
+    let path = format!("/v1/acl/policy/name/{OPEN_POLICY_NAME}");
     get::<serde::de::IgnoredAny>(client, &path, &[], &Query::default(), "").await.is_ok()
 }
 
 fn anonymous_access() -> String {
     format!(
         "Programs without a token may still do everything but manage ACLs. When all have one, end that with\n  \
-         quorate acl policy delete -name={OPEN_POLICY}"
+         quorate acl policy delete -name={OPEN_POLICY_NAME}"
     )
 }
 

@@ -108,7 +108,10 @@ impl Resolver<'_> {
             self.report("client_addr", PROBLEM);
         }
         if self.has_own_acls() && self.is_default("acl.default_policy") {
-            self.report("acl.enabled", "ACLs would deny by default; set acl.default_policy, to allow to keep that");
+            self.report(
+                "acl.enabled",
+                "ACLs would deny by default; once all programs have a token, set acl.default_policy to deny",
+            );
         }
         let decides = self.is_server() && self.is_on("connect.enabled");
         if decides && self.is_default("acl.default_policy") && self.entry("default_intention_policy").is_none() {
@@ -142,6 +145,12 @@ impl Resolver<'_> {
         for key in ALWAYS_ON.iter().filter(|key| self.flag(key) == Some(false)) {
             self.report(key, "it is always on in a cluster that is joined with tokens");
         }
+        // The leader's value counts, so the cluster would be open whenever this server leads.
+        if self.text("acl.default_policy").is_some_and(|policy| policy == "allow") {
+            const PROBLEM: &str = "a cluster that is joined with tokens denies by default; give the anonymous token what \
+                                   programs without a token need, and set this to deny";
+            self.report("acl.default_policy", PROBLEM);
+        }
         if self.is_on("insecure") {
             self.warn("insecure", "it has no effect: this node's cluster is joined with tokens");
         }
@@ -149,7 +158,9 @@ impl Resolver<'_> {
 
     /// How the node gets into its cluster. One that has joined needs no way.
     fn way_in(&self, node: &str) -> Option<Entry> {
-        self.require(INIT_NODE, INIT_SECRET);
+        if !self.data_dir().is_some_and(joined::has_joined) {
+            self.require(INIT_NODE, INIT_SECRET);
+        }
         let secret = self.parsed::<InitSecret>(INIT_SECRET);
         let token = self.parsed::<Invitation>(JOIN_TOKEN);
         let is_first = self.is_on(INIT) || self.text(INIT_NODE).is_some_and(|first| first.eq_ignore_ascii_case(node));

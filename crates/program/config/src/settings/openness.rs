@@ -13,6 +13,9 @@ use crate::entry::asks;
 /// Well above the size of gossip's list of members.
 const MEMBERS_BYTES_MAX: usize = 1 << 20;
 
+/// The file in a data directory that says that the ports were closed when its agent last ran.
+pub const CLOSED_FILE: &str = "closed";
+
 /// The keys that show that a server expects other nodes.
 const SIGNS_OF_OTHERS: &[&str] = &[
     "advertise_addr",
@@ -40,7 +43,7 @@ pub enum Openness {
     Closed,
     /// Anybody who reaches them: the configuration says so.
     Open,
-    /// Anybody who reaches them. The data directory was in use before, so the agent starts.
+    /// Anybody who reaches them. The data directory was in use like that before, so the agent starts.
     Inherited,
     /// Anybody who reaches this address, and nobody has said so. The agent must not start.
     Unintended(SocketAddr),
@@ -81,7 +84,7 @@ impl Resolver<'_> {
             None => Openness::Closed,
             Some(_) if is_guarded || self.ports_needed() == PortsNeeded::Disabled => Openness::Closed,
             Some(_) if self.is_on("insecure") => Openness::Open,
-            Some(_) if self.has_been_member() => Openness::Inherited,
+            Some(_) if self.has_been_member() && !self.has_stored(CLOSED_FILE) => Openness::Inherited,
             Some(address) => Openness::Unintended(address),
         }
     }

@@ -269,7 +269,7 @@ impl<'a> Needs<'a> {
                 self.permissions.require(Resource::Session, Write, &session.node)?;
                 self.permissions.require(Resource::Session, Write, self.stored_name(&session.node))
             }
-            Operation::SessionDestroy(id) => self.session(*id),
+            Operation::SessionDestroy(id) => self.session(*id).and_then(|()| self.locks_of(*id)),
             Operation::Register(registration) => self.register(registration),
             Operation::Deregister(what) => self.deregister(what),
             Operation::UpdateCoordinates(updates) => updates.iter().try_for_each(|update| self.node(&update.node)),
@@ -330,6 +330,13 @@ impl<'a> Needs<'a> {
         self.state
             .session(id)
             .map_or(Ok(()), |session| self.permissions.require(Resource::Session, Write, &session.node))
+    }
+
+    /// Ending a session releases or deletes its keys. The refusal doesn't name them.
+    fn locks_of(&self, id: SessionId) -> Decision {
+        let may_write = self.permissions.is_unlimited()
+            || self.state.keys_held_by(id).all(|key| self.permissions.allows(Resource::Key, Write, key.as_bytes()));
+        may_write.ok_or_else(|| Refusal::denied("the session holds a key that this token may not write"))
     }
 
     fn query(&self, query: &PreparedQuery) -> Decision {

@@ -34,6 +34,8 @@ pub(crate) struct Local {
     pub(crate) connect: bool,
     /// Whether a connection without an intention is allowed.
     pub(crate) allows_by_default: bool,
+    /// See [`Config::admits_servers`](crate::Config::admits_servers).
+    pub(crate) admits_servers: bool,
     /// Set when the node has its pools.
     pub(crate) use_keys: OnceLock<UseKeys>,
     /// Set when a node of a cluster that is joined with tokens runs.
@@ -42,8 +44,9 @@ pub(crate) struct Local {
 
 /// A node that has its cluster's keys.
 pub(crate) trait Keyholder: Send + Sync {
-    /// Gives them to a server that has missed them. Without them, that can't help to elect a leader.
-    fn pass_keys_on(&self, host: &Host, applicant: &Applicant, application: &Application) -> Option<Grant>;
+    /// Gives them to a server that lacks them, if that has joined or `is_invited`. Without them, it can't help to elect a
+    /// leader.
+    fn pass_keys_on(&self, host: &Host, asked: (&Applicant, &Application), is_invited: bool) -> Option<Grant>;
 
     /// Whether nodes that have not joined still get in.
     fn is_open(&self) -> bool;

@@ -88,6 +88,8 @@ pub struct Config {
     pub acl: Option<AclConfig>,
     /// Whether this server allows by default until it has [made its cluster](crate::Enrolment::found).
     pub starts_relaxed: bool,
+    /// Whether this server, as the leader, adds the servers that gossip finds.
+    pub admits_servers: bool,
     /// Whether service identities are on: the CA of services, config entries and intentions.
     pub connect: bool,
     /// The configuration with which the leader creates the services' CA.
@@ -151,6 +153,7 @@ impl Config {
             request_rate: None,
             acl: None,
             starts_relaxed: false,
+            admits_servers: true,
             connect: false,
             domain: "consul".to_owned(),
             service_ca: quorate_ca::initial_config(None, serde_json::Map::new()),

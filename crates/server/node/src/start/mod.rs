@@ -113,6 +113,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         domain: config.domain,
         connect: config.connect,
         allows_by_default,
+        admits_servers: config.admits_servers,
     });
     let store = Arc::new(Store::new(config.watches_max, &metrics));
     if config.starts_on_standby {
@@ -154,6 +155,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         gossip: gossip.clone(),
         wan: config.wan.clone(),
         issuing: config.issuing,
+        rivals: std::sync::Mutex::default(),
     });
     let tombstone_ttl = Duration::from_millis(config.tombstone_ttl_ms);
     let leader =

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use crate::{
-    AclEntry, Federate, JOIN_TOKENS_MAX, JOINED_DATACENTERS_MAX, JOINED_NODES_MAX, JoinToken, JoinedNode,
-    MANAGEMENT_POLICY, REVOKED_NODES_MAX, Refusal, Response, Roster, RosterOperation, State, Token, fold,
+    ANONYMOUS_TOKEN, AclEntry, AclId, Federate, Grants, JOIN_TOKENS_MAX, JOINED_DATACENTERS_MAX, JOINED_NODES_MAX,
+    JoinToken, JoinedNode, Link, MANAGEMENT_POLICY, OPEN_POLICY, REVOKED_NODES_MAX, Refusal, Response, Roster,
+    RosterOperation, State, Token, fold,
 };
 
 impl State {
@@ -53,6 +54,25 @@ impl State {
                 Arc::make_mut(&mut restored.acl).put(entry);
             }
         }
+        self.pass_open_access_to(restored);
+    }
+
+    /// Programs without a token keep the access that they have now. They neither lose it nor get it back.
+    fn pass_open_access_to(&self, restored: &mut Self) {
+        let acl = Arc::make_mut(&mut restored.acl);
+        acl.remove(&AclId::Policy(OPEN_POLICY));
+        acl.release(&AclId::Policy(OPEN_POLICY));
+        let is_open = |link: &Link| link.id == OPEN_POLICY;
+        let Some(now) = self.token(ANONYMOUS_TOKEN).filter(|token| token.grants.policies.iter().any(is_open)) else {
+            return;
+        };
+        let policy = self.policy(OPEN_POLICY).cloned().map(AclEntry::Policy).filter(|policy| !acl.is_taken(policy));
+        let Some(policy) = policy else { return };
+        acl.put(policy);
+        let bare = || Token { grants: Grants::default(), ..Token::clone(now) };
+        let mut anonymous = acl.tokens.get(&ANONYMOUS_TOKEN).map_or_else(bare, |token| Token::clone(token));
+        anonymous.grants.policies.push(Link::to(OPEN_POLICY));
+        acl.put(AclEntry::Token(anonymous.into()));
     }
 }
 

@@ -14,6 +14,10 @@ use super::{Index, Secret, Stamp};
 pub const MANAGEMENT_POLICY: Uuid = Uuid::from_u128(1);
 /// The built-in policy that allows reading everything. It is protected in the same way.
 pub const READ_ONLY_POLICY: Uuid = Uuid::from_u128(2);
+/// The policy with which programs keep working without a token, after their cluster was secured.
+pub const OPEN_POLICY: Uuid = Uuid::from_u128(0x6f70_656e_2d61_4363_a573_7300_0000_0001);
+/// The name with which that policy is created.
+pub const OPEN_POLICY_NAME: &str = "open-access";
 /// The accessor of the built-in token for requests that carry none. It can't be deleted.
 pub const ANONYMOUS_TOKEN: Uuid = Uuid::from_u128(2);
 /// The secret of that token.

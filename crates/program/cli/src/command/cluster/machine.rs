@@ -164,7 +164,7 @@ fn keep_working(before: &Settings, lasting: &mut Value) {
 
 fn has_joined(settings: &Settings) -> bool {
     let kept = Membership::load(&*Host::real().disk, &introduced::files(&data_directory(settings)));
-    kept.is_ok_and(|kept| kept.is_some_and(|it| it.has_joined() && !it.is_founding()))
+    kept.is_ok_and(|kept| kept.is_some_and(|it| it.is_admitted()))
 }
 
 /// Writes a file that only root and the group of its directory can read.

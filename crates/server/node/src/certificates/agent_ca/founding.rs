@@ -2,20 +2,17 @@
 
 use quorate_protocol::{Founding, Refusal};
 use quorate_state::{
-    ANONYMOUS_TOKEN, AclEntry, AclOperation, BuiltInCa, FORMAT_OF_JOINING_LATER, Federate, Link, Operation, Policy,
-    RosterOperation, Token,
+    ANONYMOUS_TOKEN, AclEntry, AclOperation, BuiltInCa, FORMAT_OF_JOINING_LATER, Federate, Link, OPEN_POLICY,
+    OPEN_POLICY_NAME, Operation, Policy, Response, RosterOperation, Rotation, Token,
 };
-use uuid::Uuid;
 
 use super::Ca;
 use super::membership::Membership;
 use super::roster::change;
+use super::signing::not_made;
 use crate::acl::commit;
 use crate::routing::LeaderWait;
 use crate::server::Leading;
-
-/// The policy with which programs keep working without a token, after their cluster was secured.
-pub const OPEN_POLICY: &str = "open-access";
 
 impl Ca {
     /// Each step may be repeated. The last one makes the cluster, so an interruption leaves none half made. After a denial,
@@ -23,7 +20,13 @@ impl Ca {
     pub(super) async fn found(&self, founding: &Founding, wait: LeaderWait) -> Result<(), Refusal> {
         let leader = self.registrar(wait).await?.leader;
         let state = self.store.snapshot();
-        if let Ok(Membership { roster, .. }) = Membership::of(&state) {
+        // While the cluster is open, each of its servers may make it: the first may be lost, or several start at once.
+        let made = Membership::of(&state).ok();
+        let is_open = |ca: &BuiltInCa| ca.cluster.as_ref().is_some_and(|keys| keys.rotation == Rotation::Open);
+        let has_root = |ca: &BuiltInCa| ca.roots.iter().any(|root| founding.ca.roots.contains(root));
+        if let Some(Membership { ca, roster, .. }) = &made
+            && (has_root(ca) || !is_open(ca) || !is_open(&founding.ca))
+        {
             let is_ours = roster.node(&founding.node.name).is_some_and(|node| node.id == founding.node.id);
             return is_ours
                 .ok_or_else(|| Refusal::denied("a different server has made the cluster; join with a token"));
@@ -31,7 +34,7 @@ impl Ca {
         if founding.federation.is_none() && state.federation().is_some() {
             return Err(Refusal::denied("this cluster is in a federation, which has to be secured by hand"));
         }
-        if founding.ca.cluster.as_ref().is_some_and(|keys| keys.rotation.is_open()) {
+        if is_open(&founding.ca) {
             match leader.commit(&Operation::ActivateFormat(FORMAT_OF_JOINING_LATER)).await {
                 Err(Refusal::Rejected(reason)) => return Err(Refusal::denied(reason)),
                 activated => activated?,
@@ -49,12 +52,17 @@ impl Ca {
             }
             None => self.create_first_token(leader, founding).await?,
         }
-        if founding.admits_anonymous {
+        if founding.admits_anonymous && made.is_none() {
             self.admit_anonymous(leader).await?;
         }
-        let ca = BuiltInCa { revision: state.ca().map_or(0, |old| old.revision) + 1, ..founding.ca.clone() };
-        leader.commit(&Operation::SetCa(ca.into())).await?;
-        Membership::of(&self.store.published()).map(drop)
+        let ca = match made {
+            Some(made) => made.succeeded_by(&founding.ca, &self.local.host).map_err(not_made)?,
+            None => BuiltInCa { revision: state.ca().map_or(0, |old| old.revision) + 1, ..founding.ca.clone() },
+        };
+        match leader.commit(&Operation::SetCa(ca.into())).await? {
+            Response::Flag(true) => Ok(()),
+            _ => Err(Refusal::Conflict("a different server has just changed the cluster's keys".to_owned())),
+        }
     }
 
     async fn create_first_token(&self, leader: Leading<'_>, founding: &Founding) -> Result<(), Refusal> {
@@ -72,12 +80,11 @@ impl Ca {
 
     /// Lets requests without a token do all that they could without ACLs.
     async fn admit_anonymous(&self, leader: Leading<'_>) -> Result<(), Refusal> {
-        const ID: Uuid = Uuid::from_u128(0x6f70_656e_2d61_4363_a573_7300_0000_0001);
         let state = self.store.snapshot();
-        if state.policy(ID).is_none() {
+        if state.policy(OPEN_POLICY).is_none() {
             let policy = Policy {
-                id: ID,
-                name: OPEN_POLICY.to_owned(),
+                id: OPEN_POLICY,
+                name: OPEN_POLICY_NAME.to_owned(),
                 description: "Lets programs work without a token, as before; delete it when all have one".to_owned(),
                 rules: quorate_acl::open_rules().into(),
                 ..Policy::default()
@@ -87,7 +94,7 @@ impl Ca {
         let anonymous =
             state.token(ANONYMOUS_TOKEN).ok_or_else(|| Refusal::Failed("ACLs are not set up yet".into()))?;
         let mut anonymous = Token::clone(anonymous);
-        anonymous.grants.policies.push(Link::to(ID));
+        anonymous.grants.policies.push(Link::to(OPEN_POLICY));
         commit(leader, AclOperation::Update(AclEntry::Token(anonymous.into()))).await.map(drop)
     }
 }

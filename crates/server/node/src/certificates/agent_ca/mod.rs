@@ -12,15 +12,16 @@ mod roster;
 pub(crate) mod rotation;
 mod signing;
 
-use std::sync::Arc;
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_ca::agents;
 use quorate_consensus::BoxFuture;
 use quorate_gossip::Gossip;
 use quorate_state::Secret;
+use uuid::Uuid;
 
-pub use self::founding::OPEN_POLICY;
 use crate::acl::Acl;
 use crate::federation::wan::Wan;
 use crate::local::Local;
@@ -39,6 +40,8 @@ pub(crate) struct Ca {
     pub(crate) wan: Option<Arc<Wan>>,
     /// `None` if this node issues no certificates.
     pub(crate) issuing: Option<Issuing>,
+    /// The ids of the last nodes that asked for the name of a running one, each with the id of that one.
+    pub(crate) rivals: Mutex<VecDeque<(Uuid, Uuid)>>,
 }
 
 /// How a server issues certificates to client agents.

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_base::panics::OrAbort as _;
 use quorate_ca::{Invitation, cluster};
 use quorate_consensus::MembershipChange;
 use quorate_gossip::Gossip;
@@ -15,6 +16,7 @@ use quorate_state::{
     AclEntry, AclId, AclOperation, Grants, JoinRole, JoinToken, JoinedNode, NodeIdentity, Operation, Roster,
     RosterOperation, Rotation, Secret, TemplatedPolicy, Token,
 };
+use tokio::time::timeout;
 use tracing::{info, warn};
 use uuid::Uuid;
 
@@ -25,6 +27,10 @@ use crate::acl::commit;
 use crate::routing::LeaderWait;
 use crate::routing::members::{Member, Presence, Server, servers};
 use crate::server::Leading;
+
+/// How long a node may take to show that it still runs.
+const PING_TIMEOUT: Duration = Duration::from_secs(1);
+const RIVALS_MAX: usize = 256;
 
 const NOT_FOR_JOINING: &str = "this cluster was not made with -init, so nodes don't join it with tokens";
 
@@ -87,14 +93,14 @@ impl Ca {
             return Err(Refusal::denied(format!("{name:?} was removed or replaced; {REMEDY}")));
         };
         let token = self.check_token(roster, join_token, &role)?;
-        if cluster.is_some() && *cluster != self.local.cluster.get().and_then(|own| *own.borrow()) {
+        if cluster.is_some() && *cluster != self.cluster_id() {
             return Err(Refusal::denied(format!(
                 "{name:?} has the data of a different cluster; move it aside to join"
             )));
         }
         check_names()?;
         if let Some(namesake) = namesake {
-            self.check_replaceable(namesake, *is_server)?;
+            self.check_replaceable(namesake, id, *is_server).await?;
         }
         let node = JoinedNode {
             id,
@@ -106,6 +112,25 @@ impl Ca {
         change(signer.leader, RosterOperation::Join(node)).await?;
         info!(node = name, is_server, replaces = namesake.is_some(), "a node has joined");
         Ok(id)
+    }
+
+    fn cluster_id(&self) -> Option<Uuid> {
+        self.local.cluster.get().and_then(|own| *own.borrow())
+    }
+
+    /// Whether a server of a cluster that is being secured has a good token, and there is no leader to admit it. It takes
+    /// no part in elections while it waits for that.
+    pub(crate) fn is_needed_for_quorum(&self, applicant: &Applicant, application: &Application) -> bool {
+        let state = self.store.snapshot();
+        let (Some(server), Ok(Membership { keys, roster, .. })) = (self.role.server(), Membership::of(&state)) else {
+            return false;
+        };
+        let is_good = |token| self.check_token(roster, token, &JoinRole::Server).is_ok();
+        keys.rotation == Rotation::Open
+            && server.consensus.live_leader().0.is_none()
+            && application.join_token.as_ref().is_some_and(is_good)
+            && application.cluster == self.cluster_id()
+            && server.status().servers.iter().any(|member| member.name == applicant.names.node)
     }
 
     /// The id of a join token that is good for this role.
@@ -120,15 +145,28 @@ impl Ca {
         Err(Refusal::denied(format!("the join token {problem}; `quorate cluster token create` makes one")))
     }
 
-    /// A machine that was rebuilt comes back under its name. One that runs must not lose its name to a newcomer.
-    fn check_replaceable(&self, old: &JoinedNode, is_server: bool) -> Result<(), Refusal> {
+    /// A machine that was rebuilt comes back under its name. One that runs must not lose its name to a newcomer, not even
+    /// while it restarts.
+    async fn check_replaceable(&self, old: &JoinedNode, new: Uuid, is_server: bool) -> Result<(), Refusal> {
         let name = &old.name;
         if old.is_server && !is_server {
             return Err(Refusal::denied(format!(
                 "{name:?} is the name of a server; choose a different one with -node"
             )));
         }
-        if self.pool()?.member(name).is_some_and(|member| !member.is_gone()) {
+        let seems_alive = self.pool()?.member(name).is_some_and(|member| !member.is_gone());
+        let answers =
+            seems_alive && matches!(timeout(PING_TIMEOUT, self.pool()?.ping_by_stream(name)).await, Ok(Ok(())));
+        let mut rivals = self.rivals.lock().or_abort();
+        if answers && !rivals.contains(&(new, old.id)) {
+            rivals.push_front((new, old.id));
+            rivals.truncate(RIVALS_MAX);
+        }
+        if rivals.contains(&(new, old.id)) {
+            const REMEDY: &str = "choose a different one with -node, or run `quorate cluster remove` for the other";
+            return Err(Refusal::denied(format!("a different machine runs under the name {name:?}; {REMEDY}")));
+        }
+        if seems_alive {
             // That is no denial: the old one may have died a moment ago.
             return Err(Refusal::Conflict(format!(
                 "a node that is alive has the name {name:?}; choose one with -node"

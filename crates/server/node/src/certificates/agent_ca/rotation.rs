@@ -89,14 +89,24 @@ impl Membership<'_> {
         keys.gossip.push(new_gossip_key(host));
         if scope == Scope::AllKeys {
             ca.key = agents::create_key()?.0;
-            let root = new_root(host, issuing, &ca.key)?;
-            keys.chain
-                .insert(0, cluster::cross_sign((self.root(), &self.ca.key), &root.certificate, host.random.uuid())?);
-            keys.chain.truncate(CHAIN_MAX);
-            ca.roots.insert(0, root);
+            ca.roots.insert(0, new_root(host, issuing, &ca.key)?);
+            keys.chain = self.chain_to(&ca.roots[0], host)?;
         }
         let keys = ClusterKeys { rotation: Rotation::Announced, removals: self.roster.removals, ..keys };
         Ok(BuiltInCa { revision: ca.revision + 1, cluster: Some(keys), ..ca })
+    }
+
+    /// The keys after a further server has made a cluster that is still open. Its root signs, since its tokens pin that.
+    pub(super) fn succeeded_by(&self, new: &BuiltInCa, host: &Host) -> Result<BuiltInCa, quorate_ca::Error> {
+        let roots = [&new.roots[..], &self.ca.roots].concat();
+        let keys = ClusterKeys { chain: self.chain_to(&roots[0], host)?, ..self.keys.clone() };
+        Ok(BuiltInCa { roots, key: new.key.clone(), revision: self.ca.revision + 1, cluster: Some(keys) })
+    }
+
+    /// The chain that leads from a new root back to the earlier ones.
+    fn chain_to(&self, root: &Root, host: &Host) -> Result<Vec<String>, quorate_ca::Error> {
+        let link = cluster::cross_sign((self.root(), &self.ca.key), &root.certificate, host.random.uuid())?;
+        Ok([link].into_iter().chain(self.keys.chain.iter().cloned()).take(CHAIN_MAX).collect())
     }
 
     /// The step after the current one.

@@ -1,7 +1,7 @@
 //! How the first server makes sure that there is no cluster yet.
 //!
 //! It has the same configuration when it comes back without its data, and the others may be down just then. So it takes
-//! silence for nothing: it waits until a majority of the servers has said that it is new too.
+//! silence for nothing: it waits until all other servers have said that they are new too.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -24,7 +24,7 @@ impl Enrolment {
         // Without a secret that was shared in advance, nobody can be waiting.
         let has_peers =
             init.secret.is_some() && self.in_use.is_none() && !(self.servers.is_empty() && self.discovery.is_empty());
-        let needed = if has_peers { init.servers as usize / 2 } else { 0 };
+        let needed = if has_peers { init.servers as usize - 1 } else { 0 };
         let mut looks = 0;
         loop {
             let mut addresses = self.servers.clone();

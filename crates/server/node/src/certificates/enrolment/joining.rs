@@ -11,6 +11,7 @@ use std::time::Duration;
 use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
 use quorate_ca::{InitSecret, Invitation, agents, cluster};
+use quorate_gossip::Gossip;
 use quorate_gossip::keyring::Keyring;
 use quorate_peer::{Managed, OwnCertificate};
 use quorate_protocol::{Applicant, Application, Caller, Govern, Grant, calls};
@@ -18,17 +19,17 @@ use quorate_state::Secret;
 use quorate_tls::Roots;
 use rustls::pki_types::CertificateDer;
 use tokio::time::{Instant, sleep};
-use tracing::debug;
+use tracing::{debug, warn};
 use uuid::Uuid;
 
-use super::membership::Membership;
+use super::membership::{Membership, SERVERS_MAX};
 use super::{Credential, Enrolment, Failure, Renewal, files};
 use crate::certificates::agent_ca::Issuing;
 use crate::certificates::agent_ca::rotation::REVISION_TAG;
 use crate::certificates::requester::Requester;
 use crate::local::Keyholder;
 use crate::membership::pool::join_once;
-use crate::routing::members::{Presence, claimants};
+use crate::routing::members::{Member, Presence, claimants};
 
 /// How often a node looks for a new revision of the keys, and a server for removed nodes.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -103,9 +104,9 @@ impl Joiner {
         self.entry.as_ref()
     }
 
-    /// The token that a node shows while it has not joined.
+    /// The token that a node shows until a leader has admitted it.
     fn invitation(&self) -> Option<Invitation> {
-        match self.entry.as_ref().filter(|_| !self.membership().has_joined())? {
+        match self.entry.as_ref().filter(|_| !self.membership().is_admitted())? {
             Entry::Join(invitation) => Some(invitation.clone()),
             Entry::Init(init) => Some(init.secret.as_ref()?.invitation(true)),
         }
@@ -129,11 +130,12 @@ impl Joiner {
 }
 
 impl Keyholder for Joiner {
-    fn pass_keys_on(&self, host: &Host, applicant: &Applicant, application: &Application) -> Option<Grant> {
+    fn pass_keys_on(&self, host: &Host, asked: (&Applicant, &Application), is_invited: bool) -> Option<Grant> {
+        let (applicant, application) = asked;
         let membership = self.membership();
         let access = membership.access();
         let id = application.credential.digest().id();
-        if application.revision >= access.revision || !access.server_ids.contains(&id) {
+        if application.revision >= access.revision || !(is_invited || access.server_ids.contains(&id)) {
             return None;
         }
         let certificate = self.sign_for_server(host, applicant.clone(), id).ok()?;
@@ -196,13 +198,17 @@ impl Enrolment {
         Secret { exposed: quorate_base::hex(&bytes) }
     }
 
+    /// A node that has joined goes on with the new content even if saving it fails.
     pub(super) async fn remember(&self, joiner: &Joiner, membership: Membership) -> Result<(), Failure> {
         let disk = self.host.disk.clone();
         let files = self.files.clone();
-        let saved = self.host.offload(move || membership.save(&*disk, &files).map(|()| membership)).await;
-        let saved = saved.ok_or("this agent is stopping")?;
-        *joiner.membership.lock().or_abort() = saved.map_err(|error| format!("{}: {error}", self.files.0.display()))?;
-        Ok(())
+        let saved = self.host.offload(move || (membership.save(&*disk, &files), membership)).await;
+        let (saved, membership) = saved.ok_or("this agent is stopping")?;
+        let mut current = joiner.membership.lock().or_abort();
+        if saved.is_ok() || current.has_joined() {
+            *current = membership;
+        }
+        Ok(saved.map_err(|error| format!("{}: {error}", self.files.0.display()))?)
     }
 
     /// Saves the cluster's keys that have come with a certificate.
@@ -244,9 +250,8 @@ impl Enrolment {
 
     /// Before a node shows its join token at an address, trusts the CA there if the token pins it.
     pub(super) async fn trust_pinned(&self, address: &str) -> Result<(), String> {
-        let Some((joiner, invitation)) = self.joiner().and_then(|it| Some((it, it.invitation()?))) else {
-            return Ok(());
-        };
+        let joiner = self.joiner().filter(|joiner| !joiner.membership().has_joined());
+        let Some((joiner, invitation)) = joiner.and_then(|it| Some((it, it.invitation()?))) else { return Ok(()) };
         let (pinned, _) = self.pinned_at(address, &invitation).await?;
         self.trust(pinned, joiner.issuing.server_name(&self.datacenter))
     }
@@ -302,8 +307,17 @@ impl Enrolment {
         }
     }
 
-    /// Waits until the cluster has newer keys than this node, or may have.
-    pub(super) async fn outdated(&self, node: &Requester) {
+    /// Saves where the live servers are. After missing a rotation, a node can't ask gossip.
+    pub(super) async fn remember_servers(&self, node: &Requester) {
+        let Some((joiner, gossip)) = self.joiner().zip(node.gossip.as_ref()) else { return };
+        let membership = joiner.membership().with_servers(live_servers(gossip));
+        if let Err(problem) = self.remember(joiner, membership).await {
+            warn!(%problem, "the addresses of the servers can't be saved");
+        }
+    }
+
+    /// Waits until the cluster has changed, or may have.
+    pub(super) async fn outdated(&self, node: &Requester) -> News {
         let Some((joiner, gossip)) = self.joiner().zip(node.gossip.as_ref()) else {
             return std::future::pending().await;
         };
@@ -316,14 +330,17 @@ impl Enrolment {
             // Looking at a large pool takes time, so it is done only after a change.
             if changes.has_changed().unwrap_or(false) {
                 changes.mark_unchanged();
-                let live = claimants(gossip).filter(|server| server.presence == Presence::Alive);
-                newest = live.filter_map(|server| server.tags.get(REVISION_TAG)?.parse().ok()).fold(newest, u64::max);
+                let live = live_servers(gossip);
+                if live.iter().any(|server| membership.lacks(server)) {
+                    return News::Server;
+                }
+                newest = live.iter().filter_map(|it| it.tags.get(REVISION_TAG)?.parse().ok()).fold(newest, u64::max);
                 alone_since = is_alone(node, &membership).then(|| alone_since.unwrap_or_else(Instant::now));
             }
             let access = node.store.published().roster().and_then(|roster| roster.federation.clone());
             let has_news = newest > membership.revision || access.is_some() && access != membership.federation;
             if has_news || alone_since.is_some_and(|since| since.elapsed() > ALONE_TIMEOUT) {
-                return;
+                return News::Keys;
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -361,6 +378,18 @@ pub(super) async fn lead_if_open(node: &Requester) {
             debug!(%refusal, "can't take over from a leader that has not joined");
         }
     }
+}
+
+/// What a node has yet to save.
+pub(super) enum News {
+    /// The address of a server.
+    Server,
+    /// Newer keys.
+    Keys,
+}
+
+fn live_servers(gossip: &Gossip) -> Vec<Member> {
+    claimants(gossip).filter(|server| server.presence == Presence::Alive).take(SERVERS_MAX).collect()
 }
 
 /// Whether there are other servers, and gossip shows none of them alive.

@@ -10,8 +10,11 @@ use quorate_state::{FederationAccess, Root, Secret};
 use serde::{Deserialize, Serialize};
 
 use super::files::{self, IssuedFiles};
+use crate::routing::members::Member;
 
 const VERSION: u32 = 2;
+/// How many servers a node remembers of those that it has seen in gossip.
+pub(super) const SERVERS_MAX: usize = 64;
 
 /// The content of the file. It has no `Debug`, because most of it is secret.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -95,6 +98,11 @@ impl Membership {
         !self.roots.is_empty()
     }
 
+    /// Whether a leader has put the node into the roster. A server may have the keys before that.
+    pub fn is_admitted(&self) -> bool {
+        self.token.is_some()
+    }
+
     /// Whether this is the first server, and has yet to make the cluster.
     pub fn is_founding(&self) -> bool {
         self.founding.is_some()
@@ -139,6 +147,26 @@ impl Membership {
             federation: access.federation.clone().filter(is_complete).or_else(|| self.federation.clone()),
             ..self.clone()
         }
+    }
+
+    /// Whether this member of the pool is a server at an address that is not listed.
+    pub(super) fn lacks(&self, member: &Member) -> bool {
+        member.server().is_some_and(|server| !self.servers.contains(&server.address.to_string()))
+    }
+
+    /// The same node, which asks these servers first.
+    pub(super) fn with_servers(mut self, live: Vec<Member>) -> Self {
+        let put_first = |list: &mut Vec<String>, address: String| {
+            list.retain(|other| *other != address);
+            list.insert(0, address);
+            list.truncate(SERVERS_MAX);
+        };
+        for member in live {
+            let Some(server) = member.server() else { continue };
+            put_first(&mut self.servers, server.address.to_string());
+            put_first(&mut self.members, member.address.to_string());
+        }
+        self
     }
 
     /// What a server passes on to a different one.

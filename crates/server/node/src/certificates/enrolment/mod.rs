@@ -31,6 +31,7 @@ use tracing::{info, warn};
 
 pub use self::asking::FallbackRegistrar;
 pub use self::files::IssuedFiles;
+use self::joining::News;
 pub use self::joining::{Entry, InUse, Init, Joiner};
 pub use self::membership::Membership;
 use crate::acl::AgentToken;
@@ -171,7 +172,13 @@ impl Enrolment {
                 biased;
                 () = self.until(due) => false,
                 () = self.root_replaced(identities) => false,
-                () = self.outdated(node) => false,
+                news = self.outdated(node) => match news {
+                    News::Keys => false,
+                    News::Server => {
+                        self.remember_servers(node).await;
+                        continue;
+                    }
+                },
                 () = self.tls.refused() => true,
             };
             if is_refused {
@@ -218,18 +225,31 @@ impl Enrolment {
         let (key, public_key) = agents::create_key().map_err(|error| format!("no key can be made: {error}"))?;
         let grant =
             ask(Applicant { names: self.names.clone(), public_key, private_key: LocalKey(key.clone()) }).await?;
-        self.remember_grant(&grant).await?;
+        // A full disk must not cut a node off. Only its first grant is worth nothing unless it is saved.
+        let is_first = self.joiner().map_or(self.tls.issued_chain().is_empty(), |it| !it.membership().has_joined());
+        let remembered = match self.remember_grant(&grant).await {
+            Err(problem) if is_first => return Err(problem),
+            remembered => remembered,
+        };
         let chain = self.joiner().map(|joiner| joiner.membership().chain.concat()).unwrap_or_default();
         let own = Secret { exposed: key.exposed + &grant.certificate + &chain };
         let (valid, _) = self.present(&own)?;
         let files = self.files.clone();
         let disk = self.host.disk.clone();
-        let saved = self.host.offload(move || files.save(&*disk, &grant, &own).map(|()| grant)).await;
-        let saved = saved.ok_or("this agent is stopping")?;
-        let grant = saved.map_err(|error| format!("{}: {error}", self.files.0.display()))?;
-        info!("got a new certificate");
-        let soonest_ms = self.host.wall.now_ms() + valid.end.saturating_sub(valid.start) / KEPT_PART;
-        Ok((Renewal(self.renewal(&valid).0.max(soonest_ms)), grant))
+        let saved = self.host.offload(move || (files.save(&*disk, &grant, &own), grant)).await;
+        let (saved, grant) = saved.ok_or("this agent is stopping")?;
+        let now_ms = self.host.wall.now_ms();
+        let due_ms = self.renewal(&valid).0.max(now_ms + valid.end.saturating_sub(valid.start) / KEPT_PART);
+        match remembered.and(saved.map_err(|error| format!("{}: {error}", self.files.0.display()).into())) {
+            Ok(()) => info!("got a new certificate"),
+            Err(problem) if is_first => return Err(problem),
+            Err(problem) => {
+                warn!(%problem, "the new certificate is in use, but can't be saved; this will be retried");
+                return Ok((Renewal(due_ms.min(now_ms + PAUSE_MAX.as_millis() as u64)), grant));
+            }
+        }
+        let is_admitted = self.joiner().is_none_or(|joiner| joiner.membership().is_admitted());
+        Ok((Renewal(if is_admitted { due_ms } else { 0 }), grant))
     }
 
     /// Asks with the current certificate, and if that fails, without.

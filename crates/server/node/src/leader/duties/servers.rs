@@ -36,6 +36,7 @@ pub(super) async fn run(leader: Leader) {
     let mut history = History::new();
     let mut look = interval(LOOK_INTERVAL);
     let mut too_old = Vec::new();
+    let mut unproved = 0;
     report_unused_zone_tag(&leader);
     loop {
         look.tick().await;
@@ -44,7 +45,10 @@ pub(super) async fn run(leader: Leader) {
         *leader.state.servers_health() = servers.iter().map(|server| server.health.clone()).collect();
         let config = autopilot(&leader);
         let own = leader.local.id;
-        let pool = pool_servers(&leader);
+        let mut pool = pool_servers(&leader);
+        if !leader.local.admits_servers {
+            pool = without_newcomers(&pool, &servers, &mut unproved);
+        }
         // While a format is being activated, nobody joins.
         let joining = leader.server.joining.try_lock();
         let active = leader.store.published().format();
@@ -219,7 +223,12 @@ fn pool_servers(leader: &Leader) -> Arc<[Server]> {
     let state = leader.store.published();
     // A server that was removed can gossip until its key is replaced, and must not be added again.
     let Some(roster) = state.roster() else { return pool };
-    pool.iter().filter(|server| roster.node(&server.name).is_some_and(|node| node.is_server)).cloned().collect()
+    // While a cluster is being secured, some of its servers have yet to join.
+    let members = leader.server.status().servers;
+    let belongs = |server: &&Server| {
+        roster.node(&server.name).is_some_and(|node| node.is_server) || members.iter().any(|it| it.id == server.id)
+    };
+    pool.iter().filter(belongs).cloned().collect()
 }
 
 fn observe(leader: &Leader, history: &mut History) -> Vec<Observed> {
@@ -294,6 +303,21 @@ fn observe(leader: &Leader, history: &mut History) -> Vec<Observed> {
         }
     };
     status.servers.iter().map(observe).collect()
+}
+
+/// The servers of the pool that the cluster has already. Warns when there are more others than were `reported`.
+fn without_newcomers(pool: &[Server], servers: &[Observed], reported: &mut usize) -> Arc<[Server]> {
+    let (known, new): (Vec<_>, Vec<_>) =
+        pool.iter().cloned().partition(|server| servers.iter().any(|known| known.health.id == server.id));
+    let names = Vec::from_iter(alive(&new).map(|server| &server.name));
+    if std::mem::replace(reported, names.len()) < names.len() {
+        warn!(
+            ?names,
+            "a new server would get all tokens without proof of a secret, so none is admitted; secure the cluster \
+             with `quorate cluster init` or a gossip key, or set insecure on its servers"
+        );
+    }
+    known.into()
 }
 
 /// Warns about servers that can't join, unless they were already reported.
