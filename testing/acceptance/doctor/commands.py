@@ -12,8 +12,8 @@ SOURCES = [*(ROOT / "crates/server/doctor/src").rglob("*.rs"), ROOT / "crates/qu
 SNAPSHOT = ROOT / "crates/quorate/fixtures/releases/090f572/archive.snap"
 PLACEHOLDERS = {"PATH": "data", "FILE": "file", "ADDRESS": "127.0.0.1", "DATACENTER": "dc1", "TOKEN": TOKEN, "{}": TOKEN}
 PLACEHOLDERS["=KEY"] = "=pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="
-# A command has accepted its arguments once it calls the agent, which is not there, or reads a server's data.
-ACCEPTED = re.compile(r"(?i)connection refused|agent running|raft contains no Raft log")
+# A command has accepted its arguments once it calls the agent or systemd, which are not there, or reads a server's data.
+ACCEPTED = re.compile(r"(?i)connection refused|no systemd unit|agent running|raft contains no Raft log")
 
 
 def commands_in_remedies() -> list[str]:
