@@ -34,12 +34,10 @@ pub(crate) struct Memory {
 }
 
 impl Process {
-    /// This process.
     pub(crate) fn own() -> Self {
         Self { pid: std::process::id() }
     }
 
-    /// The process that listens on `address`.
     pub(crate) fn listening_on(address: SocketAddr) -> Result<Self> {
         let inodes = listening_inodes(address)?;
         ensure!(!inodes.is_empty(), "nothing on this machine listens on {address}");

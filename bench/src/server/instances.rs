@@ -3,7 +3,6 @@
 /// The number of instances.
 pub(crate) const INSTANCES: usize = 10;
 
-/// The node of an instance.
 pub(crate) fn node_name(instance: usize) -> String {
     format!("quorate-bench-node-{instance}")
 }

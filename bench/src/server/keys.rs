@@ -41,7 +41,6 @@ impl KeySpace {
         self.versions.len() as u32
     }
 
-    /// The key with this number.
     pub(crate) fn key(&self, number: u32) -> Key {
         Key { folder: self.folder, number }
     }

@@ -112,7 +112,6 @@ async fn resident_when_quiet(subject: &Subject) -> Result<f64> {
     Ok(subject.process.memory()?.resident as f64)
 }
 
-/// One watcher.
 struct Watcher {
     /// The number of its own key.
     number: u32,

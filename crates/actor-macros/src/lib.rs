@@ -1,5 +1,7 @@
 //! The macros of `quorate-actor`. Use them through that crate, which also documents and tests them.
 
+#![warn(missing_docs)]
+
 mod grain;
 mod protocol;
 

@@ -41,6 +41,8 @@
 //! `tokio::task::spawn_blocking` with [`Context::reenter`]. A panic fails one actor and nothing else, unless the
 //! program is built with `panic = "abort"`.
 
+#![warn(missing_docs)]
+
 // So that the macros work inside this crate too.
 #[cfg(feature = "remote")]
 extern crate self as quorate_actor;

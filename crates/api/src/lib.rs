@@ -16,6 +16,8 @@
 //!
 //! **Invariant:** nothing here knows the state, the node or the HTTP server. This crate only converts bytes and types.
 
+#![warn(missing_docs)]
+
 pub mod acl;
 pub mod agent;
 pub mod catalog;

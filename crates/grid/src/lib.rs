@@ -22,6 +22,8 @@
 //! | check and plan a deployment without its code | `deployment` | `deployment` |
 //! | look at it | [`picture`], [`Runner::trace`], [`schema`] | |
 
+#![warn(missing_docs)]
+
 #[cfg(feature = "actors")]
 pub mod actors;
 mod build;

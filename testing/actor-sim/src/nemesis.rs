@@ -60,7 +60,6 @@ enum Fault {
     BadWeather,
     /// The register is in this health. A support node has the faults of any process instead.
     Register(Health),
-    /// The journal is in this health.
     Journal(Health),
 }
 

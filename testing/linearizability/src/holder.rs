@@ -15,7 +15,6 @@ pub enum HolderCall {
     Get,
     /// Take the lock.
     Acquire(u64),
-    /// Release it.
     Release(u64),
     /// The session ends. If it may do so by itself, that is a call without an answer, made at the earliest moment.
     End(u64),

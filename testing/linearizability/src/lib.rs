@@ -32,9 +32,7 @@ use search::{Outcome, Seen};
 pub trait Model {
     /// Its state between calls.
     type State: Clone + Eq + Hash + Debug;
-    /// A call.
     type Call: Debug + PartialEq;
-    /// An answer.
     type Answer: Debug;
 
     /// The state at the beginning.
@@ -61,11 +59,9 @@ pub enum Effect {
 /// A call as its client saw it. Moments only need an order; events at the same moment overlap.
 #[derive(Clone, Debug)]
 pub struct Operation<C, A> {
-    /// The client.
     pub client: u64,
     /// When it called.
     pub called: u64,
-    /// The call.
     pub call: C,
     /// When the answer came, and the answer itself; `None` if the outcome is unknown.
     pub answer: Option<(u64, A)>,

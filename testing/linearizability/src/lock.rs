@@ -33,7 +33,6 @@ pub enum LockCall {
     /// The session ends and releases the lock. If a session ends by itself, that is a call without an answer, made at
     /// the earliest moment at which it could have ended.
     SessionEnds {
-        /// The session.
         session: u64,
         /// Whether the key is deleted with the session that holds its lock.
         deletes: bool,
@@ -52,7 +51,6 @@ pub enum LockAnswer {
 /// What a reader of the key sees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Entry {
-    /// The value.
     pub value: u64,
     /// The session that holds the lock.
     pub holder: Option<u64>,

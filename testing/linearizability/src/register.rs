@@ -22,7 +22,6 @@ pub enum RegisterCall {
     Cas(u64, Expected),
     /// Read, and write this value if the key exists.
     Swap(u64),
-    /// Delete.
     Delete,
 }
 

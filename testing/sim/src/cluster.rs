@@ -25,7 +25,6 @@ const GRACE: Duration = Duration::from_secs(5);
 /// Where releases are mixed, one in this many starts is of the older one.
 const OLDER_RELEASE_EVERY: u64 = 8;
 
-/// A cluster.
 pub struct Cluster {
     seed: u64,
     started: Instant,

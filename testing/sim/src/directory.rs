@@ -25,11 +25,9 @@ struct Known {
 /// A running node, in one of its lives.
 #[derive(Clone)]
 pub struct Node {
-    /// Its identity.
     pub id: NodeId,
     /// Whether it is a server, and not a client agent.
     pub is_server: bool,
-    /// Its handle.
     pub handle: Handle,
     /// The machine that it runs on.
     host: Host,

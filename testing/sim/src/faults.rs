@@ -40,7 +40,6 @@ impl Cluster {
         thaws.chain([self.disturbed]).max().unwrap_or(now)
     }
 
-    /// Breaks a disk.
     pub fn break_disk(&mut self, position: usize, fault: DiskFault) {
         self.disturb();
         let machine = &mut self.machines[position];
@@ -55,7 +54,6 @@ impl Cluster {
         }
     }
 
-    /// Repairs a disk.
     pub fn repair_disk(&mut self, position: usize) {
         let machine = &mut self.machines[position];
         if std::mem::replace(&mut machine.is_disk_sound, true) {

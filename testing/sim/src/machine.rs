@@ -41,7 +41,6 @@ pub struct Machine {
     pub id: NodeId,
     /// Whether the node is a server, and not a client agent.
     pub is_server: bool,
-    /// Its disk.
     pub disk: MemoryDisk,
     pub(crate) address: IpAddr,
     /// Whether the disk is healthy.

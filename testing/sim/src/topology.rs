@@ -18,7 +18,6 @@ pub enum Topology {
 }
 
 impl Topology {
-    /// All of them.
     pub const ALL: [Self; 6] = [Self::Isolated, Self::Mute, Self::Deaf, Self::OneWay, Self::Bridge, Self::Leaves];
 
     /// The directions that are cut, each from one machine to another. The order of `machines` assigns their roles.

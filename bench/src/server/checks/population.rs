@@ -109,12 +109,10 @@ pub(super) fn name(group: u32) -> String {
     format!("quorate-bench-checked-{group}")
 }
 
-/// The id of a service.
 pub(super) fn service_id(number: u32) -> String {
     format!("quorate-bench-checked-{number:06}")
 }
 
-/// The id of a check.
 pub(super) fn check_id(number: u32) -> String {
     format!("quorate-bench-check-{number:06}")
 }

@@ -8,7 +8,6 @@ use tokio::time::Instant;
 /// Runs are counted in slices of this length, to see whether they are spread out or bunched up.
 const BUCKET: Duration = Duration::from_millis(100);
 
-/// One run.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Run {
     /// The number of the check; `None` if the target can't know it, because a connection doesn't say who opened it.

@@ -89,7 +89,6 @@ pub enum SnapshotError {
     /// The file system failed.
     #[error("snapshot {file}: {source}")]
     Io {
-        /// The file.
         file: String,
         /// The file system's error.
         source: io::Error,
@@ -97,7 +96,6 @@ pub enum SnapshotError {
     /// The file was changed after it was written.
     #[error("snapshot {file} is damaged at byte {offset}: {what}; {REMEDY}")]
     Damaged {
-        /// The file.
         file: String,
         /// The position of the damage.
         offset: u64,
@@ -109,7 +107,6 @@ pub enum SnapshotError {
         "snapshot {file} has format version {version}, and this program reads up to {newest}; use a newer version of this program"
     )]
     Version {
-        /// The file.
         file: String,
         /// The file's version.
         version: u32,

@@ -26,7 +26,6 @@ pub enum ProposeError {
     /// Too many proposals are in progress.
     #[error("overloaded: the limit of {limit} {unit} in progress is reached")]
     Overloaded {
-        /// The limit.
         limit: usize,
         /// What is counted: `proposals` or `bytes`.
         unit: &'static str,
@@ -34,7 +33,6 @@ pub enum ProposeError {
     /// The command is too long for the log.
     #[error("the command has {bytes} bytes, and the limit is {limit}")]
     TooLarge {
-        /// Its length.
         bytes: usize,
         /// `Config::proposal_bytes_max`.
         limit: usize,
@@ -202,10 +200,7 @@ pub enum StartError {
     Config(String),
     /// Another process uses this directory.
     #[error("the data directory {directory} is in use by another process")]
-    Locked {
-        /// The directory.
-        directory: String,
-    },
+    Locked { directory: String },
     /// The file system failed.
     #[error("{path}: {source}")]
     Io {
@@ -220,7 +215,6 @@ pub enum StartError {
          no data is lost, and the next start continues the conversion"
     )]
     Convert {
-        /// The file.
         file: String,
         /// The length of its replacement.
         bytes: u64,
@@ -250,7 +244,6 @@ pub enum LogError {
          not continue: {REMEDY}"
     )]
     Damaged {
-        /// The file.
         file: String,
         /// The position of the damage.
         offset: u64,
@@ -263,21 +256,16 @@ pub enum LogError {
          directory, and start the release that wrote it or a newer one"
     )]
     Unknown {
-        /// The file.
         file: String,
         /// The position of the record.
         offset: u64,
     },
     /// A file is missing from the sequence.
     #[error("log file {file} is missing; {REMEDY}")]
-    Missing {
-        /// The file.
-        file: String,
-    },
+    Missing { file: String },
     /// There is a gap between the snapshot and the log, or one of them is missing.
     #[error("the log and the snapshot in {directory} do not match: {what}; {REMEDY}")]
     Gap {
-        /// The directory.
         directory: String,
         /// What is missing.
         what: String,
@@ -287,7 +275,6 @@ pub enum LogError {
         "log {file} has format version {version}, and this program reads up to {newest}; use a newer version of this program"
     )]
     Version {
-        /// The file.
         file: String,
         /// The file's version.
         version: u32,

@@ -47,7 +47,6 @@ type Written = Result<ClientWriteResponse<TypeConfig>, ClientWriteError<TypeConf
 pub struct Applied<R> {
     /// The command's index in the log.
     pub index: u64,
-    /// The response.
     pub response: R,
 }
 

@@ -21,7 +21,6 @@ use crate::raft::convert;
 use crate::raft::type_config::{RaftId, RaftLogId, TypeConfig};
 use crate::status::Follower;
 
-/// A change of the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MembershipChange {
     /// Adds a server that receives entries but doesn't vote.

@@ -15,7 +15,6 @@ use crate::syncs::RecentSyncs;
 /// The metrics of one server.
 #[derive(Clone, Default)]
 pub(crate) struct Metrics {
-    /// The log's metrics.
     pub(crate) log: LogMetrics,
     /// The time to make a copy of the state.
     pub(crate) fsm_snapshot: Sample,
@@ -48,7 +47,6 @@ pub(crate) struct Metrics {
     term: Gauge,
 }
 
-/// The log's metrics.
 #[derive(Clone, Default)]
 pub(crate) struct LogMetrics {
     /// The time for one sync.

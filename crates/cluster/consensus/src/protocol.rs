@@ -35,7 +35,6 @@ pub struct LogId {
 /// Which server this one votes for. It is durable before any other server hears of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Vote {
-    /// The term.
     pub term: u64,
     /// The candidate, or the leader.
     pub node: NodeId,
@@ -250,7 +249,6 @@ pub enum AppendReply {
 pub struct SnapshotChunk {
     /// The leader's vote.
     pub vote: Vote,
-    /// The snapshot that this is a chunk of.
     pub snapshot: SnapshotIdentity,
     /// The position of the chunk in the file.
     pub offset: u64,

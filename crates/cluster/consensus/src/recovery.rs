@@ -42,7 +42,6 @@ pub struct Plan {
     pub committed: Option<LogId>,
     /// The newest term that it knows of.
     pub term: u64,
-    /// The members that are dropped.
     pub dropped: Vec<(NodeId, Member)>,
 }
 

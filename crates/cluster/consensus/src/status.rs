@@ -21,7 +21,6 @@ pub enum Role {
     Candidate,
     /// Accepts commands.
     Leader,
-    /// Has stopped.
     Stopped,
 }
 
@@ -32,7 +31,6 @@ pub enum Role {
 pub struct Status {
     /// This server.
     pub id: NodeId,
-    /// Its role.
     pub role: Role,
     /// The newest term that it knows of.
     pub term: u64,

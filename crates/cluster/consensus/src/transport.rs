@@ -6,7 +6,6 @@ use std::pin::Pin;
 use crate::error::TransportError;
 use crate::protocol::{Member, NodeId, Rpc, RpcReply};
 
-/// A boxed future.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Carries requests to other servers. Messages may be lost, delayed, duplicated or reordered, but an answer must belong

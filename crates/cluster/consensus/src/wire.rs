@@ -30,7 +30,6 @@ pub enum Malformed {
     Damaged,
 }
 
-/// Encodes a request.
 pub fn encode_request(request: &Rpc) -> Bytes {
     let mut out = vec![VERSION];
     match request {
@@ -68,7 +67,6 @@ pub fn encode_request(request: &Rpc) -> Bytes {
     out.into()
 }
 
-/// Decodes a request.
 pub fn decode_request(bytes: &Bytes) -> Result<Rpc, Malformed> {
     decode(bytes, |reader| {
         Some(match reader.u8()? {

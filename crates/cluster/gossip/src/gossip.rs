@@ -164,7 +164,6 @@ impl Gossip {
         self.members_where(|member| member.address().ip() == address)
     }
 
-    /// A member.
     pub fn member(&self, name: &str) -> Option<Member> {
         self.shared.pool.lock().or_abort().member(name).cloned()
     }

@@ -90,7 +90,6 @@ pub enum KeyringError {
     /// Keys are written in base64.
     #[error("a gossip key is written in base64, with its padding")]
     NotBase64,
-    /// The keyring is full.
     #[error("the keyring already has {KEYS_MAX} keys; remove one first")]
     Full,
     /// Only an installed key can become the primary one.

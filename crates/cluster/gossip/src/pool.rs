@@ -76,7 +76,6 @@ pub struct Identity {
     pub name: Name,
     /// Where the others reach it.
     pub address: SocketAddr,
-    /// Its tags.
     pub tags: Tags,
 }
 
@@ -255,7 +254,6 @@ impl Pool {
         self.members.values().map(|entry| &entry.member)
     }
 
-    /// A member.
     pub fn member(&self, name: &str) -> Option<&Member> {
         self.members.get(name).map(|entry| &entry.member)
     }

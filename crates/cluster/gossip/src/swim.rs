@@ -340,7 +340,6 @@ impl Swim {
         self.table.iter().map(|entry| entry.member())
     }
 
-    /// A member.
     pub fn member(&self, node: &str) -> Option<Member> {
         self.table.find(node).map(|place| self.table.get(place).member())
     }

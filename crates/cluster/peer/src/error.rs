@@ -20,12 +20,7 @@ pub enum CallError {
     Busy(String),
     /// The request is too long. Nothing was sent.
     #[error("the request has {bytes} bytes, and the limit is {limit}")]
-    TooLong {
-        /// Its length.
-        bytes: usize,
-        /// The limit.
-        limit: usize,
-    },
+    TooLong { bytes: usize, limit: usize },
     /// The node gave a reason instead of an answer.
     #[error(transparent)]
     Refused(#[from] Refusal),

@@ -32,7 +32,6 @@ impl Links {
         Self { dialler: Arc::new(Dialler { local, account, remote }), spawner, by_id: Mutex::default() }
     }
 
-    /// The link to a node.
     pub(crate) fn to(&self, node: &Target) -> Arc<Link> {
         let mut links = self.by_id.lock().or_abort();
         if let Some(link) = links.get(&node.id) {

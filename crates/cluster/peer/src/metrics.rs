@@ -96,7 +96,6 @@ impl Calls {
         Self { answered: ["false", "true"].map(sample), failed: reasons.iter().map(counter).collect(), consul: None }
     }
 
-    /// A call begins.
     pub(crate) fn begin(&self, is_urgent: bool) -> Timing<'_> {
         if let Some([all, _]) = &self.consul {
             all.increment();

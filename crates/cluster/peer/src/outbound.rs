@@ -27,7 +27,6 @@ pub struct Call {
     pub is_urgent: bool,
     /// When to stop waiting. The other side stops working on the call then, too.
     pub deadline: Instant,
-    /// The request.
     pub request: Bytes,
 }
 

@@ -12,7 +12,6 @@ use quorate_base::Host;
 use tokio::sync::Semaphore;
 use tokio::task::yield_now;
 
-/// Whose turn it is.
 pub(crate) struct Turns {
     host: Host,
     turn: Arc<Semaphore>,

@@ -62,7 +62,6 @@ pub enum StartError {
 
 /// A running node that can work with Consul.
 pub struct Interop {
-    /// The node.
     pub node: Handle,
     /// Its connections to the others.
     pub cluster: Cluster,

@@ -46,7 +46,6 @@ pub trait Cluster {
 pub struct Snapshot {
     /// The last entry of its log that it had applied.
     pub index: Index,
-    /// The archive.
     pub archive: Bytes,
 }
 

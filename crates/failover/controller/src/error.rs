@@ -11,7 +11,6 @@ pub enum Error {
     /// A database server has failed or refused. Parts of an action may have taken effect.
     #[error("{key}: {message}")]
     Database {
-        /// The server.
         key: InstanceKey,
         /// What happened.
         message: String,

@@ -25,7 +25,6 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 pub(crate) struct Facts(Vec<(&'static str, &'static str, String)>);
 
 impl Facts {
-    /// The facts for the hook of a recovery with this kind and number.
     pub(crate) fn of(recovery: &Recovery, kind: HookKind, number: usize, picture: &Picture, policy: &Policy) -> Self {
         let name = recovery.cluster_name.to_string();
         let selects =

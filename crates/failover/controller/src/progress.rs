@@ -13,7 +13,6 @@ const MOVES_MAX: usize = 100;
 pub struct Progress {
     /// Unique among the moves of all terms.
     pub id: String,
-    /// The replica.
     pub server: InstanceKey,
     /// Its new source.
     pub below: InstanceKey,

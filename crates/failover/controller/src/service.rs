@@ -83,7 +83,6 @@ impl Failover {
         Self(service)
     }
 
-    /// The node.
     pub fn node(&self) -> &Handle {
         &self.0.context.node
     }

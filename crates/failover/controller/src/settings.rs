@@ -58,7 +58,6 @@ pub enum HookCommand {
     Shell {
         /// The shell, which gets `-c` and the line.
         shell: String,
-        /// The line.
         line: String,
     },
 }

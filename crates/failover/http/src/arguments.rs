@@ -111,7 +111,6 @@ pub(crate) fn known(registry: &Registry, name: &InstanceKey) -> Result<InstanceK
     registry.server(key).map(|_| key.clone()).ok_or_else(|| Refused(format!("{key} is not known; discover it first")))
 }
 
-/// The server that is in the maintenance with this id.
 pub(crate) fn in_maintenance(registry: &Registry, id: u64) -> Option<(&InstanceKey, &Server)> {
     registry.servers().find(|(_, server)| server.maintenance.as_ref().is_some_and(|hold| hold.id == id))
 }

@@ -48,9 +48,7 @@ impl Default for Settings {
 /// A user of the database servers.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Account {
-    /// Its name.
     pub user: String,
-    /// Its password.
     pub password: String,
 }
 
@@ -89,7 +87,6 @@ pub enum TlsMode {
 /// A certificate with its key.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ClientCertificate {
-    /// The chain, in PEM.
     pub chain_pem: Vec<u8>,
     /// The private key, in PEM.
     pub key_pem: Vec<u8>,
@@ -135,7 +132,6 @@ pub struct LabelSources {
     pub datacenter_pattern: Option<Regex>,
     /// `DetectRegionQuery`.
     pub region_query: Option<String>,
-    /// `RegionPattern`.
     pub region_pattern: Option<Regex>,
     /// `DetectPhysicalEnvironmentQuery`.
     pub environment_query: Option<String>,

@@ -19,7 +19,6 @@ const BACKOFF_MS_MAX: u64 = 32_000;
 /// An order to probe a server again and again.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Target {
-    /// The server.
     pub key: InstanceKey,
     /// The time from the start of one probe to the next.
     pub interval_ms: u64,

@@ -90,7 +90,6 @@ pub enum Action {
     StartReceiver(String),
     /// Stops the applier, and kills a long statement of it that can be rolled back.
     InterruptApplier(String),
-    /// Stops the receiver.
     StopReceiver(String),
     /// Stops and starts a receiver that runs, to see whether its source accepts it. Does nothing unless the applier
     /// runs, since the relay log could be lost.
@@ -108,9 +107,7 @@ pub enum Action {
     /// Stops a channel and points it at a source, which discards its relay log. It stays stopped. A channel that exists
     /// keeps its account and options; a new one gets the configured account.
     Follow {
-        /// The channel.
         channel: String,
-        /// The source.
         source: InstanceKey,
         /// Where to continue.
         from: Resume,
@@ -193,7 +190,6 @@ pub enum Action {
     PurgeBinlogs(String),
     /// Copies binary logs into a new file on this machine.
     SaveBinlogs {
-        /// The file.
         file: PathBuf,
         /// The transactions that need no saving. The copy begins with the first log that has any other. `None` copies all
         /// logs.
@@ -224,7 +220,6 @@ pub struct ActionError(pub String);
 /// Actions on one server, in order. The first that fails ends them, unless it is optional. A probe follows in any case.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Task {
-    /// The server.
     pub key: InstanceKey,
     /// The actions; none for only a probe.
     pub actions: Vec<Action>,

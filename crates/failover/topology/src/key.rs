@@ -50,7 +50,6 @@ impl InstanceKey {
         &self.host
     }
 
-    /// The port.
     pub fn port(&self) -> u16 {
         self.port
     }

@@ -11,9 +11,7 @@ const PROOF_INTERVALS: u64 = 3;
 /// The names of its cluster under which a server is published.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Listing {
-    /// As the primary.
     pub is_primary: bool,
-    /// As a replica.
     pub is_replica: bool,
 }
 

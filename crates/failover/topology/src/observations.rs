@@ -23,7 +23,6 @@ pub type ObserverId = u128;
 /// The result of one probe. Times are ages, because the clocks of observers differ.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Probed {
-    /// The server.
     pub key: InstanceKey,
     /// How long ago the probe began. What it found is no older.
     pub age_ms: u64,
@@ -36,7 +35,6 @@ pub struct Probed {
 /// What an observer has found since its last report.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Report {
-    /// The sender.
     pub observer: ObserverId,
     /// The digest of the targets that it has.
     pub digest: u64,
@@ -45,7 +43,6 @@ pub struct Report {
     /// When it was sent by the clock of that leader, or a little earlier. Without this, a report that is slow on its
     /// way would seem to describe a server as it is after the leader has changed it.
     pub sent_ms: u64,
-    /// The results.
     pub probes: Vec<Probed>,
 }
 

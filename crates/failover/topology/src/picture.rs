@@ -27,7 +27,6 @@ pub struct Picture {
     pub registry: Arc<Registry>,
     /// What is seen, by name.
     pub sightings: BTreeMap<InstanceKey, Sighting>,
-    /// The moment.
     pub now_ms: u64,
     /// The replicas of each server, on any channel.
     replicas: BTreeMap<InstanceKey, Vec<InstanceKey>>,

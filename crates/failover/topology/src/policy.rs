@@ -136,11 +136,8 @@ pub enum Loss {
 /// How far from the old primary the new one may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// In its datacenter.
     Datacenter,
-    /// In its region.
     Region,
-    /// Anywhere.
     Anywhere,
 }
 

@@ -18,7 +18,6 @@ pub enum Severity {
 pub struct Problem {
     /// How bad it is.
     pub severity: Severity,
-    /// Its kind.
     pub code: &'static str,
     /// The server that it is about.
     pub server: InstanceKey,

@@ -54,7 +54,6 @@ pub struct Request {
     pub candidate: Option<InstanceKey>,
     /// Whether hooks run.
     pub runs_hooks: bool,
-    /// The user.
     pub who: String,
 }
 

@@ -29,9 +29,7 @@ pub(crate) struct Feed {
 /// Where a server is. A text is empty if that is unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Locality {
-    /// Its datacenter.
     pub datacenter: String,
-    /// Its region.
     pub region: String,
     /// Its physical environment.
     pub environment: String,
@@ -154,7 +152,6 @@ pub enum Kind {
 /// Somebody has seen a recovery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Acknowledgement {
-    /// Who.
     pub who: String,
     /// What they said.
     pub comment: String,

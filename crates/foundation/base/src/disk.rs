@@ -69,7 +69,6 @@ pub trait File: Send + Sync {
     /// Reserves space so that later writes below `length` need none; the new bytes read as zeroes. `StorageFull` if the
     /// disk has no room.
     fn reserve(&self, length: u64) -> io::Result<()>;
-    /// The file's length.
     fn length(&self) -> io::Result<u64>;
     /// Makes all bytes written so far, and the length, durable.
     fn sync(&self) -> io::Result<()>;

@@ -47,7 +47,6 @@ pub fn go_text(duration: std::time::Duration) -> String {
 }
 
 impl GoDuration {
-    /// One second.
     pub const SECOND: Self = Self(1_000_000_000);
 
     /// A duration of whole milliseconds, capped at the longest duration there is.

@@ -72,11 +72,8 @@ pub struct Host {
     pub disk: Arc<dyn Disk>,
     /// Its end of the network.
     pub network: Arc<dyn Network>,
-    /// Its wall clock.
     pub wall: Arc<dyn WallClock>,
-    /// Its randomness.
     pub random: Arc<dyn Random>,
-    /// Its tasks.
     pub tasks: Arc<dyn Spawn>,
 }
 

@@ -40,7 +40,6 @@ impl From<&'static str> for MetricName {
 }
 
 impl MetricName {
-    /// A name with labels.
     pub fn with_labels(name: &'static str, labels: &[(&'static str, &str)]) -> Self {
         Self { name, labels: labels.iter().map(|(label, value)| (*label, (*value).to_owned())).collect() }
     }
@@ -172,9 +171,7 @@ pub struct Readings {
 /// One metric as read.
 #[derive(Clone, Debug)]
 pub struct Reading {
-    /// Its name.
     pub name: MetricName,
-    /// Its value.
     pub value: Value,
 }
 
@@ -192,13 +189,11 @@ pub enum Value {
     },
     /// What was recorded: in the interval, and since the start.
     Sample {
-        /// The interval.
         recent: Aggregate,
         /// Values that 50 %, 90 % and 99 % of the interval's are at or below, within 13 %; none if nothing came.
         quantiles: Option<[f64; 3]>,
         /// How many since the start.
         count: u64,
-        /// Their sum.
         sum: f64,
     },
 }
@@ -263,7 +258,6 @@ pub struct Gauge {
 }
 
 impl Gauge {
-    /// Sets it.
     pub fn set(&self, value: f64) {
         self.bits.store(value.to_bits(), Ordering::Relaxed);
     }
@@ -314,9 +308,7 @@ impl Sample {
 pub struct Aggregate {
     /// How many values.
     pub count: u64,
-    /// Their sum.
     pub sum: f64,
-    /// The sum of their squares.
     pub sum_of_squares: f64,
     /// The smallest; 0 if there is none.
     pub min: f64,

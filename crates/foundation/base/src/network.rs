@@ -124,7 +124,6 @@ fn can_be_source(from: IpAddr, to: IpAddr) -> bool {
 pub struct WithSource {
     /// The network itself.
     pub network: Arc<dyn Network>,
-    /// The address.
     pub source: IpAddr,
 }
 

@@ -6,7 +6,6 @@
 use crate::schema::Kind::{Bool, Int, Map, Record, Records, String, Strings};
 use crate::schema::{Field, Kind, Schema};
 
-/// `catalog/nodes`: one node.
 pub static CATALOG_NODES: Schema = Schema { fields: NODE };
 
 /// `catalog/service/:name`: one instance with its node, in one flat record.

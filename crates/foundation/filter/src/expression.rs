@@ -30,7 +30,6 @@ pub(crate) struct Comparison {
     pub(crate) selector: Vec<Vec<u8>>,
     /// Whether the test is negated, as in `!=` or `is not empty`.
     pub(crate) negated: bool,
-    /// The test.
     pub(crate) test: Test,
     /// The position of the comparison in the source text, in bytes.
     pub(crate) offset: usize,

@@ -23,7 +23,6 @@ pub(crate) enum Predicate {
         path: Vec<Step>,
         /// Whether the test is negated.
         negated: bool,
-        /// The test.
         test: PlaceTest,
     },
 }
@@ -42,7 +41,6 @@ pub(crate) enum Step {
 /// A test of the value at the end of a path.
 #[derive(Clone, Debug)]
 pub(crate) enum PlaceTest {
-    /// The text equals this one.
     EqualText(Vec<u8>),
     /// The number equals this one.
     EqualInt(i64),

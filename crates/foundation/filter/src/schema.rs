@@ -17,7 +17,6 @@ pub(crate) struct Field {
 /// What a selector leads to.
 #[derive(Debug)]
 pub(crate) enum Kind {
-    /// A string.
     String,
     /// A signed 64-bit integer.
     Int,

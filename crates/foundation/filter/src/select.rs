@@ -14,7 +14,6 @@ pub trait Select {
 pub enum FieldValue<'a> {
     /// Missing.
     Nothing,
-    /// A string.
     Text(&'a str),
     /// A number.
     Int(i64),
@@ -26,7 +25,6 @@ pub enum FieldValue<'a> {
     TextMap(&'a BTreeMap<String, String>),
     /// A map from strings to records.
     Map(&'a dyn Records),
-    /// A record.
     Record(&'a dyn Select),
     /// An owned record.
     Made(Box<dyn Select + 'a>),

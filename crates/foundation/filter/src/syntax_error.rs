@@ -32,7 +32,6 @@ pub(crate) struct RuleError {
     pub(crate) offset: usize,
     /// The name of the rule that found it, as in error texts.
     pub(crate) rule: &'static str,
-    /// Its description.
     pub(crate) text: &'static str,
 }
 

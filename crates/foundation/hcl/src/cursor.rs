@@ -16,7 +16,6 @@ pub(crate) struct Cursor<'a> {
 /// A line and a column, both counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LineColumn {
-    /// The line.
     pub line: usize,
     /// The column, in characters.
     pub column: usize,

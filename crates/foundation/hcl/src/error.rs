@@ -49,19 +49,13 @@ pub enum Problem {
     Number(String),
     /// Something different was expected.
     #[error("expected {expected}, found {found}")]
-    Expected {
-        /// What was expected.
-        expected: &'static str,
-        /// What was found.
-        found: String,
-    },
+    Expected { expected: &'static str, found: String },
     /// `a "b" = 1`.
     #[error("a key with labels must be followed by \"{{\", not \"=\"")]
     LabelledAssignment,
     /// A key that is given twice with values of different kinds.
     #[error("{key:?} is {now} here, but was {before} earlier")]
     Conflict {
-        /// The key.
         key: String,
         /// The first kind.
         before: &'static str,

@@ -6,11 +6,9 @@ use crate::value::Kind;
 /// A key with its labels and its value.
 #[derive(Debug)]
 pub struct Item {
-    /// The key.
     pub key: Key,
     /// The labels of a block: `"web"` in `service "web" { }`. JSON has none.
     pub labels: Vec<Key>,
-    /// The value.
     pub node: Node,
 }
 
@@ -28,7 +26,6 @@ pub struct Key {
 pub struct Node {
     /// Where it begins.
     pub place: LineColumn,
-    /// The value.
     pub shape: Shape,
 }
 
@@ -39,7 +36,6 @@ pub enum Shape {
     Literal(Kind),
     /// An object, or the body of a block.
     Object(Vec<Item>),
-    /// A list.
     List(Vec<Node>),
 }
 

@@ -12,7 +12,6 @@ pub(crate) struct Token {
     pub(crate) word: Word,
 }
 
-/// A word.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Word {
     /// A name without quotes.
@@ -21,7 +20,6 @@ pub(crate) enum Word {
     Text(String),
     /// Any other value except objects and lists.
     Literal(Kind),
-    /// One of `{}[],=`.
     Sign(char),
     /// The end of the text.
     End,

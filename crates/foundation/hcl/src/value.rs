@@ -20,11 +20,8 @@ pub enum Kind {
     Integer(i64),
     /// Any other number.
     Float(f64),
-    /// A string.
     Text(String),
-    /// A list.
     List(Vec<Value>),
-    /// An object.
     Object(Object),
 }
 
@@ -44,7 +41,6 @@ pub struct Member {
     pub line: usize,
     /// The line of the same key whose value was replaced by this one, if any.
     pub earlier_line: Option<usize>,
-    /// Its value.
     pub value: Value,
 }
 

@@ -96,7 +96,6 @@ impl Roots {
         Search { roots: self, intermediates: &intermediates, purpose, now, budget }.extend(&mut vec![&leaf])
     }
 
-    /// Their certificates.
     pub fn certificates(&self) -> impl Iterator<Item = &CertificateDer<'static>> {
         self.0.iter().map(|root| &root.der)
     }

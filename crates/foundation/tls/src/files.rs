@@ -27,7 +27,6 @@ impl FileError {
         Self { file: file.to_owned(), problem: problem.to_string() }
     }
 
-    /// The file.
     pub fn file(&self) -> &Path {
         &self.file
     }

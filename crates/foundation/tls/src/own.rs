@@ -25,7 +25,6 @@ impl OwnCertificate {
         Ok(Self(Arc::new(CertifiedKey::new(chain, key))))
     }
 
-    /// The certificate.
     pub fn certificate(&self) -> &CertificateDer<'static> {
         &self.0.cert[0]
     }

@@ -59,7 +59,6 @@ pub enum Refusal {
         /// Its names of the same kind.
         found: Vec<String>,
     },
-    /// It has this name only as its common name.
     #[error("certificate relies on legacy Common Name field, use SANs instead")]
     CommonNameOnly(String),
     /// Its extended key usage rules out this end of a connection.

@@ -14,13 +14,10 @@ use crate::chain::Roots;
 use crate::key_exchange::P521;
 use crate::verifiers::{AnyCertificate, ClientVerifier, ServerVerifier};
 
-/// A version of TLS.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TlsVersion {
-    /// 1.2
     #[default]
     V1_2,
-    /// 1.3
     V1_3,
 }
 
@@ -77,7 +74,6 @@ pub struct Client {
     pub setup: Setup,
     /// Its CAs; empty if it has none.
     pub roots: Arc<Roots>,
-    /// Its certificate.
     pub own: Option<Arc<dyn ResolvesClientCert>>,
 }
 

@@ -37,7 +37,6 @@ pub struct Explanation {
     pub notes: Vec<String>,
     /// How many instances are in DNS.
     pub included: usize,
-    /// The others.
     pub excluded: Vec<Excluded>,
 }
 
@@ -46,7 +45,6 @@ pub struct Explanation {
 pub struct Excluded {
     /// The name of its node.
     pub node: String,
-    /// Its id.
     pub service_id: String,
     /// At least one sentence.
     pub reasons: Vec<String>,

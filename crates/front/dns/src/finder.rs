@@ -101,7 +101,6 @@ impl<'s, 'r> Finder<'s, 'r> {
         }
     }
 
-    /// A record.
     pub(crate) fn record(&self, owner: Owner<'s>, ttl: u32, data: Data<'s>) -> Record<'s> {
         Record { owner, ttl, data }
     }
@@ -219,7 +218,6 @@ impl<'s, 'r> Finder<'s, 'r> {
         Some((catalog::in_execution(found).collect(), ttl))
     }
 
-    /// The node with this name.
     pub(crate) fn node_named(&mut self, name: &str) -> Option<&'s Node> {
         if let Some(fetched) = self.remote.take() {
             return fetched.node.as_deref();

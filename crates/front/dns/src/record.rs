@@ -31,7 +31,6 @@ impl Record<'_> {
 pub(crate) enum Owner<'a> {
     /// The requested name.
     Question,
-    /// The zone.
     Zone,
     /// The target of the answer with this index.
     Target(usize),

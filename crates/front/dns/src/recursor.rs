@@ -39,7 +39,6 @@ pub(crate) enum RecursorTransport {
 }
 
 impl<'a> Recursors<'a> {
-    /// The recursors in the settings.
     pub(crate) fn new(settings: &'a Settings, random: &'a dyn Random, health: &'a Health) -> Self {
         Self { settings, random, health }
     }
@@ -68,7 +67,6 @@ impl<'a> Recursors<'a> {
         addresses
     }
 
-    /// Asks one recursor.
     async fn ask_one(
         &self,
         address: SocketAddr,

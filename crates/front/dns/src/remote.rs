@@ -23,7 +23,6 @@ pub struct RemoteName {
 pub enum RemoteSubject {
     /// Only whether it exists.
     Datacenter,
-    /// A node.
     Node(Box<str>),
     /// The instances of a service, optionally with a tag.
     Service(Box<str>, Option<Box<str>>),
@@ -40,7 +39,6 @@ pub enum RemoteSubject {
 pub struct Fetched {
     /// Whether the datacenter exists, if that was asked.
     pub exists: bool,
-    /// The node.
     pub node: Option<Arc<Node>>,
     /// The instances of each datacenter that answered.
     pub found: Vec<Execution>,

@@ -52,7 +52,6 @@ pub enum Outcome {
 /// What a question was about, for metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Asked {
-    /// A name.
     Name,
     /// A reverse lookup.
     Address,

@@ -77,7 +77,6 @@ pub(crate) enum Handled {
     /// The answer is written.
     Answered(Asked),
     Ignored,
-    /// It has to wait.
     Later(Wait),
 }
 

@@ -129,7 +129,6 @@ impl RenderedAnswers {
         self.answers.lock().or_abort()
     }
 
-    /// The slot for what is rendered from an answer.
     pub(crate) fn slot(&self, answer: &Arc<Indexed>, form: Form, pretty: bool) -> Slot {
         let key = key(answer, form, pretty);
         let mut answers = self.lock();

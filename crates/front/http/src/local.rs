@@ -19,7 +19,6 @@ use crate::audit::AuditSink;
 /// The agent that a server speaks for, with its hooks.
 #[derive(Clone)]
 pub struct Local {
-    /// The agent.
     pub agent: Agent,
     /// What the surrounding program can do.
     pub hooks: Hooks,

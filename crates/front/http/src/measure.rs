@@ -12,11 +12,8 @@ use tokio::time::Instant;
 /// A route and one of its methods, as metrics name them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RouteName<'a> {
-    /// The route's number.
     pub(crate) number: usize,
-    /// Its path.
     pub(crate) pattern: &'a str,
-    /// The method.
     pub(crate) method: &'a Method,
     /// The index of the method among those of the route.
     pub(crate) place: usize,

@@ -21,7 +21,6 @@ use crate::views;
 /// What the body of an answer contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Content {
-    /// JSON.
     Json,
     /// The bytes of a value. Browsers must not render them as a page.
     Raw,
@@ -62,13 +61,11 @@ pub(crate) enum Form {
     Key,
     /// Only the value of a key.
     RawKey,
-    /// Keys.
     Keys,
     /// Names of keys.
     Names,
     /// Names of all keys. The root exists even if there are no keys.
     RootNames,
-    /// Nodes.
     Nodes,
     /// The names of services with their tags.
     Services,
@@ -76,9 +73,7 @@ pub(crate) enum Form {
     Instances,
     /// The services of a node, by id.
     NodeServices,
-    /// The services of a node as a list.
     NodeServiceList,
-    /// Checks.
     Checks,
     /// Instances with their checks.
     Health,
@@ -87,7 +82,6 @@ pub(crate) enum Form {
     MeshList,
     /// Config entries, or what follows from them.
     Config(ConfigForm),
-    /// Sessions.
     Sessions,
     /// Network coordinates.
     Coordinates,
@@ -116,7 +110,6 @@ pub(crate) enum Form {
 pub(crate) enum SummaryForm {
     /// Nodes or services; an empty list for what only the mesh has.
     List,
-    /// One node.
     Node,
     /// How healthy the catalog is.
     Overview,

@@ -16,7 +16,6 @@ pub(crate) type Reply = Response<Body>;
 
 /// What a handler returns: an answer, or the future answer of a parked request.
 pub(crate) enum Outcome {
-    /// The answer.
     Ready(Reply),
     /// The request is parked; the answer may take minutes.
     Parked(Pin<Box<dyn Future<Output = Reply> + Send>>),
@@ -160,9 +159,7 @@ pub(crate) fn whole(status: StatusCode, body: Bytes) -> Reply {
 /// A request that is refused or failed. The text is for the client; where clients act on it, it is Consul's.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Refused {
-    /// The status.
     pub(crate) status: StatusCode,
-    /// The body.
     pub(crate) text: Cow<'static, str>,
 }
 

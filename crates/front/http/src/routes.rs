@@ -76,7 +76,6 @@ use crate::call::Call;
 use crate::query::declared::Takes;
 use crate::reply::{Outcome, Refused};
 
-/// The future of a handler.
 pub(crate) type HandlerFuture = Pin<Box<dyn Future<Output = Result<Outcome, Refused>> + Send>>;
 
 /// What a route does for a method.
@@ -106,7 +105,6 @@ pub enum Needs {
     Cluster(Resource, Access),
 }
 
-/// A route.
 pub(crate) struct Route {
     /// The path; with a slash at the end, all paths below it.
     pub(crate) pattern: &'static str,
@@ -149,7 +147,6 @@ static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
 static HOT: LazyLock<[Option<&'static Route>; 3]> =
     LazyLock::new(|| ["/v1/kv/", "/v1/health/service/", "/v1/health/node/"].map(exactly));
 
-/// All routes.
 pub(crate) fn all() -> &'static [Route] {
     &ROUTES
 }
@@ -157,7 +154,6 @@ pub(crate) fn all() -> &'static [Route] {
 /// One method of a route, as it is declared.
 #[derive(Clone, Copy, Debug)]
 pub struct Declaration {
-    /// The method.
     pub method: &'static str,
     /// The path; with a slash at the end, all paths below it.
     pub pattern: &'static str,
@@ -191,7 +187,6 @@ pub(crate) enum Found {
     Route(&'static Route, usize),
     /// Nothing, but with a slash at the end it would be a route.
     SlashMissing,
-    /// Nothing.
     Nothing,
 }
 

@@ -171,7 +171,6 @@ impl Settings {
 pub struct Ui {
     /// Its path, which begins and ends with a slash.
     pub root: String,
-    /// Its files.
     pub files: UiFiles,
 }
 

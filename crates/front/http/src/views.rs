@@ -21,7 +21,6 @@ pub(crate) fn health_entry<'a>(instance: &'a Instance, datacenter: &'a str) -> a
     }
 }
 
-/// A key with its entry.
 pub(crate) fn kv_pair<'a>(key: &'a [u8], entry: &'a state::KeyEntry, shown: state::ValueShown) -> api::KvPair<'a> {
     api::KvPair {
         lock_index: entry.lock_index,
@@ -37,7 +36,6 @@ pub(crate) fn kv_pair<'a>(key: &'a [u8], entry: &'a state::KeyEntry, shown: stat
     }
 }
 
-/// A node.
 pub(crate) fn node<'a>(node: &'a state::Node, datacenter: &'a str) -> api::Node<'a> {
     api::Node {
         id: (&*node.id).into(),
@@ -54,7 +52,6 @@ pub(crate) fn node<'a>(node: &'a state::Node, datacenter: &'a str) -> api::Node<
     }
 }
 
-/// A check.
 pub(crate) fn check(check: &state::Check) -> api::HealthCheck<'_> {
     api::HealthCheck {
         node: (&*check.node).into(),
@@ -108,7 +105,6 @@ pub(crate) fn coordinate(of_node: &state::NodeCoordinate) -> api::NodeCoordinate
     }
 }
 
-/// The autopilot configuration.
 pub(crate) fn autopilot(autopilot: &state::Autopilot) -> api::AutopilotConfiguration<'_> {
     api::AutopilotConfiguration {
         cleanup_dead_servers: autopilot.cleanup_dead_servers,

@@ -22,12 +22,9 @@ const SCOPE: &str = "https://www.googleapis.com/auth/devstorage.read_write";
 /// How many parts of an upload the server may answer without keeping any of their bytes.
 const STALLS_MAX: usize = 3;
 
-/// A bucket.
 #[derive(Clone, Debug)]
 pub struct Bucket {
-    /// Its name.
     pub name: String,
-    /// The server.
     pub endpoint: Endpoint,
     /// Whether that is an emulator, which gets no credentials.
     pub is_emulated: bool,

@@ -25,11 +25,9 @@ const CHUNK_BYTES: u64 = 64 * 1024;
 /// A verified snapshot. Its scratch file has no name, so not even a crash leaves it behind.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
-    /// Its id.
     pub id: Id,
     /// The index at which it was taken.
     pub index: u64,
-    /// Its size.
     pub bytes: u64,
     file: Arc<File>,
 }

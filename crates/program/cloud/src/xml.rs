@@ -11,7 +11,6 @@ const NODES_MAX: u32 = 1_000_000;
 
 /// An element and everything in it.
 pub struct Element {
-    /// Its name.
     pub name: String,
     /// The text directly in it.
     pub text: String,

@@ -5,7 +5,6 @@
 use super::kind::Kind::{Any, AnyObject, Block, BlockMap, Blocks, Bool, Duration, Int, List, Text, TextMap, TextsMap};
 use super::kind::{Field, aliased, field};
 
-/// `service { }`.
 pub(crate) static SERVICE: &[Field] = &[
     field("address", Text),
     field("check", Block(&CHECK)),
@@ -108,7 +107,6 @@ static UPSTREAM: &[Field] = &[
     field("mesh_gateway", Block(&MESH_GATEWAY)),
 ];
 
-/// `watches = [{ }]`.
 pub(crate) static WATCH: &[Field] = &[
     field("args", Any),
     field("datacenter", Text),

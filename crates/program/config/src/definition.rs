@@ -22,11 +22,9 @@ const SIDECAR: &str = "/connect/sidecar_service";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum DefinitionKind {
-    /// A service.
     Service,
     /// A standalone check: for the node, or for a service named by its id.
     Check,
-    /// A watch.
     Watch,
 }
 
@@ -53,7 +51,6 @@ impl DefinitionKind {
 pub struct Definition {
     /// What it defines.
     pub kind: DefinitionKind,
-    /// The file.
     pub file: Arc<PathBuf>,
     /// Where it stands there: `service`, or `services[2]`.
     pub path: String,

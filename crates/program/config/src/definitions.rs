@@ -36,7 +36,6 @@ pub struct Definitions {
     pub services: Vec<ServiceDefinition>,
     /// The checks that are defined outside of services.
     pub checks: Vec<CheckDefinition>,
-    /// What is watched.
     pub watches: Vec<Watch>,
 }
 

@@ -25,9 +25,7 @@ pub enum Origin {
 /// A value for a key.
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// The key.
     pub key: &'static Key,
-    /// Its value.
     pub value: Value,
     pub(crate) origin: Origin,
     /// Where the elements of a list and the members of a map come from, if from elsewhere.

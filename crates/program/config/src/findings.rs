@@ -24,7 +24,6 @@ impl Finding {
         Self { origin: None, text: text.into() }
     }
 
-    /// A finding at a line of a file.
     pub(super) fn at(file: &Arc<PathBuf>, line: usize, problem: impl std::fmt::Display) -> Self {
         let text = format!("{}:{line}: {problem}", file.display());
         Self { origin: Some(Origin::File(file.clone(), line, "")), text }

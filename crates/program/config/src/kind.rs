@@ -25,7 +25,6 @@ pub enum Kind {
     Blocks(&'static &'static [Field]),
     /// Such by name.
     BlockMap(&'static &'static [Field]),
-    /// Any object.
     AnyObject,
     /// Any value.
     Any,

@@ -13,7 +13,6 @@ use super::{Entry, Kind, template};
 /// What the settings need to know about the machine.
 #[derive(Clone, Debug)]
 pub struct Machine {
-    /// Its name.
     pub hostname: String,
     /// The address from which it reaches other networks over IPv4.
     pub outbound_v4: Option<Ipv4Addr>,
@@ -24,7 +23,6 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// This machine.
     pub fn this() -> Self {
         let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let outbound_v4 = match outbound("0.0.0.0:0", "192.0.2.1:9") {

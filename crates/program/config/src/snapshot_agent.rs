@@ -67,7 +67,6 @@ pub struct Settings {
 
 /// What the files say in place of the flags that all commands share.
 #[derive(Clone, Debug)]
-#[allow(missing_docs, reason = "each field is the key of the same name")]
 pub struct Connection {
     pub http_addr: Option<String>,
     pub token: Option<Secret>,

@@ -33,9 +33,7 @@ pub enum Source {
 
 /// Everything that a proxy starts with.
 pub struct Proxy {
-    /// The agent.
     pub client: Client,
-    /// Its configuration.
     pub source: Source,
     /// What it registers once it listens.
     pub registration: Option<Registration>,

@@ -93,7 +93,6 @@ impl Identity {
         Ok(read(host, &cluster_file(directory))?.or(read(host, &formed_file(directory))?))
     }
 
-    /// The id.
     pub(super) fn id(&self) -> Uuid {
         self.id
     }

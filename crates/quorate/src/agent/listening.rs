@@ -86,7 +86,6 @@ pub(super) fn zone(settings: &Settings, dns: &DnsSettings) -> anyhow::Result<Zon
     Zone::new(zone_settings(settings, dns)).context("the DNS zone")
 }
 
-/// The settings of that zone.
 pub(super) fn zone_settings(settings: &Settings, dns: &DnsSettings) -> quorate_dns::Settings {
     quorate_dns::Settings {
         datacenter: settings.datacenter.clone(),

@@ -12,7 +12,6 @@ use quorate_config::version;
 /// A metadata key that every node has in Consul. The empty segment is the only one.
 const SEGMENT: &str = "consul-network-segment";
 
-/// The registration of an agent.
 pub(super) fn of_agent(settings: &Settings, id: Uuid) -> Registration {
     let name = settings.node.name.clone();
     let mut meta = settings.node.meta.clone();

@@ -219,7 +219,6 @@ impl Reloader {
         Self { started: merged.clone(), accepted: merged, current: settings, proposal_bytes_max, parts }
     }
 
-    /// The current settings.
     pub(super) fn current(&self) -> &Settings {
         &self.current
     }

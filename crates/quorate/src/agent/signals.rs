@@ -46,7 +46,6 @@ pub(super) struct Signals {
     others: OtherSignals,
 }
 
-/// The signals to stop.
 struct StopSignals {
     interrupt: Stream,
     terminate: Stream,

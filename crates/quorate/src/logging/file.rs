@@ -22,7 +22,6 @@ const PRIVATE: u32 = 0o600;
 /// The length of the time in a name. Files with other numbers, such as dates, are not ours to remove.
 const TIME_DIGITS: usize = 19;
 
-/// A log file.
 pub(super) struct LogFile {
     settings: LogFileSettings,
     mode: u32,

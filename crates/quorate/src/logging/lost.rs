@@ -16,7 +16,6 @@ struct Inner {
 }
 
 impl Lost {
-    /// Counts lost lines.
     pub(super) fn count(&self, lines: u64) {
         if lines == 0 {
             return;

@@ -59,7 +59,6 @@ impl Sinks {
         }
     }
 
-    /// Writes a line of a level.
     pub(super) fn write(&self, level: Level, line: &[u8]) {
         for queue in &self.queues {
             queue.put(line);

@@ -28,7 +28,6 @@ use crate::table::{Scope, Table};
 /// A policy that was read.
 #[derive(Clone, Debug, Default)]
 pub struct Parsed {
-    /// Its rules.
     pub rules: Rules,
     /// Its first flaw. Only a policy from Consul or from an earlier release can have one.
     pub flaw: Option<Error>,

@@ -35,7 +35,6 @@ pub enum Resource {
 }
 
 impl Resource {
-    /// All resources.
     pub const ALL: [Self; 13] = *Self::VARIANTS.as_array().unwrap();
 
     /// Its word in rules and messages.
@@ -43,7 +42,6 @@ impl Resource {
         self.into()
     }
 
-    /// The resource with this word.
     pub fn from_word(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|resource| resource.word() == word)
     }
@@ -63,11 +61,9 @@ impl Resource {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum Access {
-    /// `read`
     Read,
     /// `list`, only for keys: read all that is under a prefix.
     List,
-    /// `write`
     Write,
 }
 

@@ -9,7 +9,6 @@ use crate::resource::Resource;
 pub struct Template {
     /// Its name, such as `builtin/service`.
     pub name: &'static str,
-    /// What it is for.
     pub description: &'static str,
     /// The start of each rule, and its level.
     rules: &'static [(&'static str, &'static str)],
@@ -39,7 +38,6 @@ impl Template {
         rules: &[(r#"node "{{.Name}}""#, "write"), SEES_SERVICES],
     };
 
-    /// All templates.
     pub const ALL: [Self; 6] = [
         Self::SERVICE,
         Self::NODE,
@@ -65,7 +63,6 @@ impl Template {
         },
     ];
 
-    /// The template with this name.
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|template| template.name == name)
     }

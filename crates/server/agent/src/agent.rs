@@ -41,7 +41,6 @@ pub struct Agent {
 
 struct Inner {
     host: Host,
-    /// The name of this node.
     node_name: String,
     /// Where checks run. See [`Agent::start`].
     runs_host: Host,

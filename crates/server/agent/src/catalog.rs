@@ -18,7 +18,6 @@ use tokio::sync::watch;
 use crate::definition::{Alias, Source};
 use crate::machine::{DefaultsQuery, NodeView, Outcome, Step, Writer};
 
-/// A boxed future.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// What the catalog has of an alias's target.

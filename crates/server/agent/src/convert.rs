@@ -312,7 +312,6 @@ mod tests {
 
     use super::*;
 
-    /// The error for a service.
     pub(super) fn service_error(json: &str) -> String {
         let body: api::ServiceDefinition = go_json::from_slice(json.as_bytes()).unwrap();
         ServiceDefinition::try_from(body).map_or_else(|error| error.to_string(), |_| "accepted".to_owned())

@@ -151,7 +151,6 @@ pub struct Tls {
 /// A URL to request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Http {
-    /// The URL.
     pub url: String,
     /// The method; never empty.
     pub method: String,
@@ -161,7 +160,6 @@ pub struct Http {
     pub body: String,
     /// Whether to follow redirects.
     pub follow_redirects: bool,
-    /// For `https`.
     pub tls: Tls,
 }
 

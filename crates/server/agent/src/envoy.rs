@@ -7,7 +7,6 @@ pub struct EnvoyStatus {
     pub id: String,
     /// The service behind it; empty until it is registered.
     pub service: String,
-    /// Its release.
     pub version: String,
     /// Whether it has answered everything that there is for it.
     pub is_current: bool,

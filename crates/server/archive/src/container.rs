@@ -129,7 +129,6 @@ pub(crate) struct Unpacker {
 }
 
 impl Unpacker {
-    /// The next part.
     pub(crate) fn next(&mut self) -> Result<Part, Broken> {
         loop {
             if let Some(part) = self.read()? {

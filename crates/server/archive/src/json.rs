@@ -38,7 +38,6 @@ pub(crate) fn settings_to_json(value: &Value<'_>) -> Json {
     }
 }
 
-/// A map of texts.
 pub fn text_map(value: &Value<'_>) -> BTreeMap<String, String> {
     value.fields().map(|(name, value)| (String::from_utf8_lossy(name).into_owned(), value.text())).collect()
 }

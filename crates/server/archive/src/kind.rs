@@ -7,7 +7,6 @@ pub struct Kind(u8);
 /// What happens to an entry here.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Use {
-    /// It is restored.
     Restored,
     /// It is Consul's internal bookkeeping, which nobody would miss.
     Bookkeeping,
@@ -56,9 +55,7 @@ const KINDS: &[(u8, &str, &str, Use)] = &[
 impl Kind {
     /// A node, alone or with one of its services or checks.
     pub const REGISTRATION: Self = Self(0);
-    /// A key.
     pub const KEY: Self = Self(2);
-    /// A session.
     pub const SESSION: Self = Self(3);
     /// A key that was deleted.
     pub const TOMBSTONE: Self = Self(5);
@@ -76,7 +73,6 @@ impl Kind {
     pub const CA_ROOT: Self = Self(13);
     /// A key of that CA, with its certificates.
     pub const CA_KEY: Self = Self(14);
-    /// Its configuration.
     pub const CA_CONFIG: Self = Self(15);
     /// When a table last changed, or when ACLs were bootstrapped.
     pub const INDEX: Self = Self(16);
@@ -84,13 +80,10 @@ impl Kind {
     pub const TOKEN: Self = Self(17);
     /// An ACL policy.
     pub const POLICY: Self = Self(19);
-    /// A config entry.
     pub const CONFIG_ENTRY: Self = Self(22);
     /// An ACL role.
     pub const ROLE: Self = Self(23);
-    /// A binding rule.
     pub const BINDING_RULE: Self = Self(25);
-    /// An auth method.
     pub const AUTH_METHOD: Self = Self(27);
     /// A mark that Consul has finished a migration.
     pub const SYSTEM_METADATA: Self = Self(31);
@@ -99,7 +92,6 @@ impl Kind {
     /// The virtual IP that was given out last, or one that was released.
     pub const FREE_VIRTUAL_IP: Self = Self(33);
 
-    /// The kind with this number.
     pub(crate) fn from_number(number: u8) -> Self {
         Self(number)
     }

@@ -56,7 +56,6 @@ pub enum Next {
     Meta(Meta),
     /// An entry, whose records were appended.
     Entry {
-        /// Its kind.
         kind: Kind,
         /// Its size in bytes.
         bytes: usize,

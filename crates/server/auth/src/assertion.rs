@@ -12,7 +12,6 @@ use ring::signature::{RSA_PKCS1_SHA256, RSA_PKCS1_SHA384, RSA_PKCS1_SHA512, RsaE
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
-/// The `client_assertion_type` of a JWT.
 pub(crate) const ASSERTION_TYPE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 
 /// How long an assertion is valid. It is used immediately, but the provider's clock may be ahead.

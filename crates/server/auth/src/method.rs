@@ -30,10 +30,7 @@ pub enum Error {
     Refused(String),
     /// Too many logins are in progress.
     #[error("{limit} logins with this auth method are already in progress, which is the limit; try again later")]
-    Busy {
-        /// The limit.
-        limit: usize,
-    },
+    Busy { limit: usize },
 }
 
 impl From<String> for Error {

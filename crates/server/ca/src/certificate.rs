@@ -16,7 +16,6 @@ pub struct Certificate {
     pub valid_ms: Range<u64>,
     /// Its first URI; empty if it has none.
     pub uri: String,
-    /// Its bytes.
     pub der: CertificateDer<'static>,
     pub(crate) serial: Vec<u8>,
     pub(crate) subject: Vec<u8>,

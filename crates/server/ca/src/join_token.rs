@@ -40,7 +40,6 @@ pub struct Invitation {
 pub enum TokenKind {
     /// Client agents.
     Client,
-    /// Servers.
     Server,
     /// A new datacenter.
     Datacenter,

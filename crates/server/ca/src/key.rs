@@ -84,7 +84,6 @@ fn not_generated() -> Error {
 
 /// A private key.
 pub struct Key {
-    /// The key in PEM.
     pub pem: Secret,
     /// Its public half, as a `SubjectPublicKeyInfo`.
     pub public: Box<[u8]>,

@@ -24,7 +24,6 @@ pub struct SigningRequest {
 }
 
 impl SigningRequest {
-    /// For a service.
     pub fn of_service(cluster_id: &str, datacenter: &str, service: &str) -> Self {
         Self { subject: None, names: uri_name(&spiffe::of_service(cluster_id, datacenter, service)) }
     }

@@ -19,9 +19,7 @@ pub struct Requested {
     pub public_key: Box<[u8]>,
     /// The SPIFFE id.
     pub uri: String,
-    /// The DNS names.
     pub dns_names: Vec<String>,
-    /// The addresses.
     pub ip_addresses: Vec<IpAddr>,
 }
 

@@ -122,7 +122,6 @@ pub enum Code {
 }
 
 impl Code {
-    /// All of them.
     pub const ALL: &[Self] = <Self as strum::VariantArray>::VARIANTS;
 
     /// Its name in the API and in the terminal.

@@ -39,9 +39,7 @@ pub enum Leadership {
 /// A server, or the client agent that looked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
-    /// Its id.
     pub id: Uuid,
-    /// Its name.
     pub name: String,
     /// Its part in the cluster.
     pub role: Role,

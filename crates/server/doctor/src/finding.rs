@@ -55,7 +55,6 @@ impl Finding {
 pub struct Diagnosis {
     /// The name of the agent that examined it; empty if no server could check the caller's token.
     pub agent: String,
-    /// Its datacenter.
     pub datacenter: String,
     /// When the examination ended, in milliseconds since the Unix epoch.
     pub examined_at_ms: u64,

@@ -12,7 +12,6 @@ const ENTRY_CHARS_MAX: usize = 300;
 /// A stored entry that doesn't do what it says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InvalidEntry {
-    /// What it is.
     pub kind: EntryKind,
     /// Its name, or the id of a binding rule.
     pub name: String,
@@ -25,9 +24,7 @@ pub struct InvalidEntry {
 pub enum EntryKind {
     /// An ACL policy.
     Policy,
-    /// An auth method.
     AuthMethod,
-    /// A binding rule.
     BindingRule,
 }
 

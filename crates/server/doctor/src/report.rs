@@ -45,7 +45,6 @@ pub struct ServerReport {
 /// A server that gossip has met, but that can't be a member.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Stranger {
-    /// Its name.
     pub name: String,
     /// Its server port, as `host:port`.
     pub address: String,
@@ -95,12 +94,10 @@ pub enum Condition {
     Stopped,
 }
 
-/// The space on a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSpace {
     /// What the agent can still use.
     pub free_bytes: u64,
-    /// Its size.
     pub total_bytes: u64,
     /// How many more files fit; `None` if the file system has no such limit.
     pub free_inodes: Option<u64>,
@@ -132,7 +129,6 @@ pub struct Exposure {
 pub enum Rollout {
     /// It has no key or certificate.
     NotStarted,
-    /// It has one.
     Prepared,
     /// It also encrypts what it sends, and verifies who gets that.
     Outgoing,
@@ -167,7 +163,6 @@ pub enum Tokenless {
 pub struct Certificate {
     /// What it is used for, as its gauge says.
     pub usage: String,
-    /// Its subject.
     pub subject: String,
     /// When it expires, in seconds since the Unix epoch.
     pub not_after: i64,
@@ -184,7 +179,6 @@ pub enum Urgency {
     Soon,
     /// It is about to expire.
     Imminent,
-    /// It has expired.
     Expired,
 }
 
@@ -213,7 +207,6 @@ pub enum PortError {
 /// What came of pings over UDP. An answer needs both directions, so its absence doesn't say which one is blocked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UdpProbe {
-    /// One was answered.
     Answered,
     /// None was answered, but the other node's own pings arrived.
     OnlyHeard,

@@ -19,7 +19,6 @@ pub(crate) fn names(nodes: &[&Node]) -> String {
     list(nodes.iter().map(|node| &node.name))
 }
 
-/// A number with its noun.
 pub(crate) fn count(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

@@ -61,12 +61,10 @@ impl Entry {
         entry
     }
 
-    /// Its kind.
     pub fn kind(&self) -> Kind {
         self.kind
     }
 
-    /// Its name.
     pub fn name(&self) -> &str {
         if self.kind == Kind::Mesh { self.kind.word() } else { self.tree.text("Name") }
     }

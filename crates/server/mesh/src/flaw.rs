@@ -10,12 +10,7 @@ const QUOTED_CHARS_MAX: usize = 64;
 pub enum Flaw {
     /// It is none of the words that the field takes.
     #[error("{} is not one of {}{}", quoted(.given), .known.join(", "), did_you_mean(.given, .known.iter().copied()))]
-    UnknownWord {
-        /// The value.
-        given: String,
-        /// The words.
-        known: &'static [&'static str],
-    },
+    UnknownWord { given: String, known: &'static [&'static str] },
     /// Its key is unknown. The text suggests a known one, or is empty.
     #[error("there is no such setting{0}")]
     UnknownKey(String),
@@ -25,7 +20,6 @@ pub enum Flaw {
     /// It is too small or too large.
     #[error("{given} is not in the range from {min} to {max}")]
     Range {
-        /// The value.
         given: i64,
         /// The smallest that works.
         min: i64,

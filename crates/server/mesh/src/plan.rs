@@ -24,16 +24,13 @@ use crate::{graph, grpc};
 pub enum ConfigRequest {
     /// Creates or replaces an entry.
     Put {
-        /// The entry.
         entry: String,
         /// Only if the entry was last changed at this index, or with 0, if there is none.
         cas: Option<Index>,
     },
     /// Deletes an entry.
     Delete {
-        /// Its kind.
         kind: String,
-        /// Its name.
         name: String,
         /// Only if it was last changed at this index, or with 0, if there is none.
         cas: Option<Index>,
@@ -42,14 +39,12 @@ pub enum ConfigRequest {
     CreateIntention(String),
     /// Replaces an intention that has an id.
     UpdateIntention {
-        /// The id.
         id: String,
         /// The new content.
         intention: String,
     },
     /// Creates or replaces the intention between two services.
     UpsertIntention(String),
-    /// Deletes an intention.
     DeleteIntention(IntentionId),
 }
 

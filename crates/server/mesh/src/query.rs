@@ -19,11 +19,8 @@ use crate::{chain, defaults, gateways, transparent};
 /// A query about config entries, or about what follows from them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum ConfigQuery {
-    /// One entry.
     Entry {
-        /// Its kind.
         kind: String,
-        /// Its name.
         name: String,
     },
     /// The entries of a kind.
@@ -38,7 +35,6 @@ pub enum ConfigQuery {
         /// The filter that they must pass.
         filter: String,
     },
-    /// One intention.
     Intention(IntentionId),
     /// The intentions that apply to each of some services.
     Match {
@@ -58,7 +54,6 @@ pub enum ConfigQuery {
     Rules(String),
     /// A service's discovery chain.
     Chain {
-        /// The service.
         service: String,
         /// From [`ConfigQuery::chain`].
         options: String,

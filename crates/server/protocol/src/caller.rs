@@ -40,7 +40,6 @@ impl Hash for Presented {
 }
 
 impl Caller {
-    /// An anonymous caller.
     pub fn anonymous() -> Self {
         Self::default()
     }

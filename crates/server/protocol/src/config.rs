@@ -28,7 +28,6 @@ pub struct Configured {
 pub struct Revert {
     /// The entry's kind.
     pub kind: String,
-    /// Its name.
     pub name: String,
     /// What to go back to; `None` to delete it.
     pub old: Option<Arc<ConfigEntry>>,

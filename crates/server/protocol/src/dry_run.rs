@@ -29,7 +29,6 @@ pub struct DryRun {
 /// What would happen to one entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlannedChange {
-    /// The kind of the entry.
     pub kind: EntryKind,
     /// Whether it would be created, changed or deleted.
     pub action: Action,
@@ -42,16 +41,12 @@ pub struct PlannedChange {
 /// What a transaction can change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
 pub enum EntryKind {
-    /// A key.
     #[strum(serialize = "KV")]
     Key,
-    /// A node.
     Node,
     /// An instance of a service.
     Service,
-    /// A check.
     Check,
-    /// A session.
     Session,
 }
 

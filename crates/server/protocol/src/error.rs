@@ -21,10 +21,7 @@ pub enum ReadError {
     NoLeader,
     /// Only the leader may answer, and that is a different server.
     #[error("this server is not the leader; the leader is {} at {}", leader.1.name, leader.1.address)]
-    NotLeader {
-        /// The leader.
-        leader: (NodeId, Member),
-    },
+    NotLeader { leader: (NodeId, Member) },
     /// Too many queries are waiting.
     #[error(transparent)]
     TooManyWatches(#[from] TooManyWatches),
@@ -251,10 +248,7 @@ pub enum RestoreError {
     Archive(#[from] ArchiveError),
     /// The archive is longer than the limit.
     #[error("the snapshot takes more than {limit} bytes of memory, which is the limit for a restore")]
-    TooLarge {
-        /// The limit.
-        limit: u64,
-    },
+    TooLarge { limit: u64 },
     /// One of its steps was not committed.
     #[error(transparent)]
     Propose(#[from] Refusal),
@@ -267,7 +261,6 @@ pub enum RestoreError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{limit} expensive requests are already waiting, which is the limit; try again later")]
 pub struct Busy {
-    /// The limit.
     pub limit: usize,
 }
 
@@ -275,7 +268,6 @@ pub struct Busy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{limit} requests are already waiting for changes, which is the limit")]
 pub struct TooManyWatches {
-    /// The limit.
     pub limit: usize,
 }
 

@@ -21,9 +21,7 @@ pub enum Amendment {
     Remove(String),
     /// Allow its name again.
     Readmit(String),
-    /// Replicate a prefix.
     Replicate(OwnedPrefix),
-    /// Stop replicating it.
     StopReplicating(Key),
     /// Become part of the federation with this id.
     Merge(Uuid),
@@ -36,7 +34,6 @@ pub enum FederationReply {
     Heartbeat(Heartbeat),
     /// The federation, if there is one, and the datacenters by distance.
     Overview(Option<Arc<Federation>>, Vec<LinkStatus>),
-    /// The copies.
     Replication(Vec<ReplicationStatus>),
     /// The coordinates, by datacenter.
     Coordinates(BTreeMap<String, Vec<NodeCoordinate>>),
@@ -46,9 +43,7 @@ pub enum FederationReply {
     Resolve(Holder, Box<Grants>, Revocation, Option<Uuid>),
     /// Whether it is.
     IsRevoked(bool),
-    /// The changes.
     Pull(Delta),
-    /// The index.
     LastDeletion(Index),
 }
 
@@ -59,7 +54,6 @@ pub struct Heartbeat {
     pub has_leader: bool,
     /// Its `primary_datacenter`, if that is set.
     pub configured_primary: Option<String>,
-    /// Its federation.
     pub federation: Option<Arc<Federation>>,
     /// Whether it has config entries. Secondaries don't ask for them before that.
     pub has_config: bool,
@@ -77,7 +71,6 @@ impl Heartbeat {
 /// How a server reaches a datacenter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LinkStatus {
-    /// The datacenter.
     pub datacenter: String,
     /// Whether it answers.
     pub state: LinkState,

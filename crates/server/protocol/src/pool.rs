@@ -14,7 +14,6 @@ pub enum KeyRequest {
     Install(String),
     /// Encrypts with this key from now on.
     Use(String),
-    /// Removes a key.
     Remove(String),
 }
 
@@ -27,7 +26,6 @@ pub enum PoolReply {
     Statistics(Box<PoolStatistics>),
     /// How many of the addresses led to a pool.
     Joined(usize),
-    /// It is done.
     Done,
     /// What the members said about their keys.
     Keys(KeyReport),

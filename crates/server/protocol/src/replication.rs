@@ -14,7 +14,6 @@ use uuid::Uuid;
 /// Asks what has changed in a feed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pull {
-    /// The feed.
     pub feed: Feed,
     /// How far the copy is.
     pub cursor: Option<Cursor>,

@@ -12,7 +12,6 @@ use quorate_filter::{FieldValue, Records, Select};
 use quorate_state::{Check, Node, Service, ServiceAddress, Weights};
 use serde_json::Value;
 
-/// A node.
 pub(crate) struct NodeFields<'a> {
     node: &'a Node,
     datacenter: &'a str,
@@ -114,7 +113,6 @@ impl Select for InstanceFields<'_> {
     }
 }
 
-/// A check.
 pub(crate) struct CheckFields<'a>(&'a Check);
 
 /// A check, as in lists of checks.

@@ -5,7 +5,6 @@ use quorate_state::{Index, ServiceCaConfig, ServiceRoot, State};
 /// The reply to a [`ServiceCaRequest`](crate::ServiceCaRequest).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServiceCaReply {
-    /// The configuration.
     Configuration(ServiceCaConfig),
     /// A certificate.
     Signed {

@@ -8,11 +8,8 @@ use crate::placement::Placement;
 /// A server's view of itself and the cluster.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Status {
-    /// Its identity.
     pub id: NodeId,
-    /// Its name.
     pub name: String,
-    /// Its datacenter.
     pub datacenter: String,
     /// Its role. A client agent has none: it shows as a learner without a log.
     pub role: Role,
@@ -45,9 +42,7 @@ impl Status {
 /// A server of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Server {
-    /// Its identity.
     pub id: NodeId,
-    /// Its name.
     pub name: String,
     /// Where its peers reach it, as `host:port`.
     pub address: String,
@@ -60,9 +55,7 @@ pub struct Server {
 /// A server's health, as the leader sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServerHealth {
-    /// Its identity.
     pub id: NodeId,
-    /// Its name.
     pub name: String,
     /// Where its peers reach it, as `host:port`.
     pub address: String,
@@ -132,9 +125,7 @@ impl ClusterHealth {
 /// The number of entries of each kind in the state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Keys.
     pub keys: usize,
-    /// Nodes.
     pub nodes: usize,
     /// Names of services.
     pub services: usize,

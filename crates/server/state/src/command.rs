@@ -107,7 +107,6 @@ pub enum Operation {
 pub enum MigrationStep {
     /// Enter a phase, or stay in it.
     Enter {
-        /// The phase.
         phase: Phase,
         /// How long a move may stay in the new epoch.
         hold_ms: u64,
@@ -162,7 +161,6 @@ pub enum KeyVerb {
     Lock(KeyValue, SessionReference),
     /// Write and release the lock.
     Unlock(KeyValue, SessionReference),
-    /// Delete.
     Delete,
     /// Delete if the key was last changed at this index.
     DeleteCas(Index),
@@ -222,7 +220,6 @@ impl SessionReference {
 /// What a write puts into a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyValue {
-    /// The value.
     pub value: Box<[u8]>,
     /// A number that means something to the client only.
     pub flags: u64,
@@ -233,7 +230,6 @@ pub struct KeyValue {
 pub enum TxnOperation {
     /// On keys.
     Key(KeyOperation),
-    /// On a node.
     Node(CatalogVerb, Box<Node>),
     /// On a service of a node, named by `service.node`.
     Service(CatalogVerb, Box<Service>),
@@ -251,7 +247,6 @@ pub enum CatalogVerb {
     Cas(Index),
     /// Read; an error if the entry doesn't exist.
     Get,
-    /// Delete.
     Delete,
     /// Delete if the entry was last changed at this index.
     DeleteCas(Index),
@@ -271,7 +266,6 @@ pub struct Registration {
     pub node: Node,
     /// Leave the node as it is if it already exists.
     pub skip_node_update: bool,
-    /// A service on it.
     pub service: Option<Service>,
     /// Checks of the node or of its services.
     pub checks: Vec<Check>,
@@ -296,17 +290,9 @@ pub enum RestoreStep {
     /// Start a restore.
     Begin(Uuid),
     /// Add records. Steps are numbered from 0 and refused out of order.
-    Add {
-        /// Which restore.
-        id: Uuid,
-        /// Which step of it.
-        number: u64,
-        /// The records.
-        records: Vec<Record>,
-    },
+    Add { id: Uuid, number: u64, records: Vec<Record> },
     /// Replace the state with what was added, if all `steps` arrived.
     Commit {
-        /// Which restore.
         id: Uuid,
         /// How many [`RestoreStep::Add`] there were.
         steps: u64,

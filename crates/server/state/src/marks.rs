@@ -50,7 +50,6 @@ impl Marks {
         self.dead.keys()
     }
 
-    /// Marks a topic.
     pub(crate) fn set(&mut self, topic: &Topic, index: Index, existence: Existence) {
         let old = self.changed.insert(topic.clone(), Mark { index, existence });
         self.unlist_dead(topic, old);

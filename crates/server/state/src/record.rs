@@ -15,17 +15,14 @@ use crate::{
 pub enum Record {
     /// The state's header.
     Header(Header),
-    /// A key.
     Key(Key, Arc<KeyEntry>),
     /// A key that was deleted at an index.
     Tombstone(Key, Index),
-    /// A node.
     Node(Arc<Node>),
     /// A service on a node.
     Service(Arc<Service>),
     /// A check of a node.
     Check(Arc<Check>),
-    /// A session.
     Session(Arc<Session>),
     /// A key that can't be locked before this time, in milliseconds of the state's clock.
     LockDelay(Key, u64),

@@ -203,7 +203,6 @@ impl StateBuilder {
         self.state
     }
 
-    /// The finished state.
     pub fn finish(self) -> State {
         // A restore brings no marks: its own index covers everything.
         let has_marks = !self.marks.is_empty();

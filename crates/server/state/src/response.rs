@@ -27,11 +27,8 @@ pub enum Response {
 pub enum TxnResult {
     /// A key with its entry. Results of writes leave out the value.
     Key(Key, Arc<KeyEntry>, ValueShown),
-    /// A node.
     Node(Arc<Node>),
-    /// A service.
     Service(Arc<Service>),
-    /// A check.
     Check(Arc<Check>),
 }
 

@@ -12,7 +12,6 @@ use crate::{Index, State};
 const SECONDS_MAX: usize = 1_024;
 
 impl State {
-    /// The state's clock in seconds.
     pub fn clock_seconds(&self) -> u64 {
         self.header.clock_ms / 1_000
     }

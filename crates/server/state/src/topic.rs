@@ -16,7 +16,6 @@ use crate::{CheckStatus, INGRESS_GATEWAY, Key, Reach, SessionId};
 /// the constructors.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Topic {
-    /// One key.
     Key(Key),
     /// All keys with this prefix. Queries wait for this; commands report [`Topic::Key`].
     KeysUnder(Key),
@@ -40,9 +39,7 @@ pub enum Topic {
     ChecksIn(CheckStatus),
     /// All sessions.
     Sessions,
-    /// The sessions of one node.
     NodeSessions(Arc<str>),
-    /// One session.
     Session(SessionId),
     /// The network coordinates of all nodes.
     Coordinates,
@@ -60,7 +57,6 @@ pub enum Topic {
     Rules,
     /// All auth methods and binding rules.
     Logins,
-    /// The federation.
     Federation,
     /// How far the copies from other datacenters are.
     Replicas,
@@ -90,7 +86,6 @@ impl Topic {
         Self::Node(fold(name).into())
     }
 
-    /// The checks of one node.
     pub fn node_checks(name: &str) -> Self {
         Self::NodeChecks(fold(name).into())
     }
@@ -110,7 +105,6 @@ impl Topic {
         Self::MeshService(fold(name).into())
     }
 
-    /// Their health.
     pub fn mesh_health(name: &str) -> Self {
         Self::MeshHealth(fold(name).into())
     }
@@ -130,12 +124,10 @@ impl Topic {
         Self::ConfigKind(kind.into())
     }
 
-    /// One config entry.
     pub fn config_entry(kind: &str, name: &str) -> Self {
         Self::ConfigEntry(Arc::new((kind.to_owned(), fold(name).into_owned())))
     }
 
-    /// The sessions of one node.
     pub fn node_sessions(name: &str) -> Self {
         Self::NodeSessions(fold(name).into())
     }

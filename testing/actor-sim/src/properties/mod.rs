@@ -16,7 +16,6 @@ use crate::plan::Plan;
 /// A property that does not hold.
 #[derive(Debug)]
 pub struct Violation {
-    /// Its name.
     pub property: &'static str,
     /// What happened, and when.
     pub what: String,

@@ -19,9 +19,7 @@ const LOCKS: u64 = 2;
 /// A call on a lock, or one that concerns it.
 #[derive(Clone, Debug)]
 pub struct LockOperation {
-    /// The key.
     pub key: String,
-    /// The call and its answer.
     pub operation: linearizability::Operation<LockCall, LockAnswer>,
 }
 

@@ -74,9 +74,7 @@ pub type Watched = Vec<(String, u64)>;
 /// A lock that a client was granted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hold {
-    /// The key.
     pub key: String,
-    /// The client that has it.
     pub client: u64,
     /// The moment of the answer.
     pub from: u64,

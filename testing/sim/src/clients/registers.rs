@@ -12,9 +12,7 @@ const KEYS: u64 = 4;
 /// A call and its result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// The client.
     pub client: u64,
-    /// The key.
     pub key: String,
     /// What was requested.
     pub kind: CallKind,
@@ -35,7 +33,6 @@ pub enum CallKind {
     Cas(u64, u64),
     /// Read, and write if the key exists, in one transaction.
     Swap(u64),
-    /// Delete.
     Delete,
 }
 

@@ -58,7 +58,6 @@ pub struct ServerView {
 }
 
 impl ServerView {
-    /// Its identity.
     pub fn id(&self) -> NodeId {
         self.status.id
     }

@@ -29,7 +29,6 @@ impl Tail {
         self.entries.push_back(entry);
     }
 
-    /// The entries in `[from, to)` that are in the tail.
     pub(crate) fn range(&self, from: u64, to: u64) -> impl Iterator<Item = &Entry> {
         let first = self.first().unwrap_or(from);
         let position = |index: u64| (index.saturating_sub(first) as usize).min(self.entries.len());
@@ -83,7 +82,6 @@ pub(crate) fn cost(entry: &Entry) -> usize {
 pub(crate) struct Run {
     /// The index of its first entry.
     pub(crate) first: u64,
-    /// The file.
     pub(crate) segment: Arc<Segment>,
     /// Where the first entry's record begins in the file.
     pub(crate) offset: u64,

@@ -181,7 +181,6 @@ impl Log {
         Ok(Self { shared })
     }
 
-    /// What is in the log.
     pub(crate) fn summary(&self) -> LogSummary {
         self.shared.state().summary
     }

@@ -91,7 +91,6 @@ impl RecordPosition {
 /// A record that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decoded {
-    /// The content.
     pub record: Record,
     /// Where its batch began. Everything before that had been synced when the record was written.
     pub batch_start: u64,

@@ -34,7 +34,6 @@ pub(crate) struct Segment {
     pub(crate) capacity: u64,
     /// A random number of its own, part of each record's checksum.
     pub(crate) salt: u64,
-    /// Its path.
     pub(crate) path: PathBuf,
     /// Whether the first release wrote it. Only recovery sees such files: see [`legacy`](super::legacy).
     pub(crate) is_legacy: bool,
@@ -54,7 +53,6 @@ pub struct Header {
 /// Why a header can't be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BadHeader {
-    /// The header is damaged.
     Damaged,
     /// The file was written in this newer version of the format.
     Version(u32),

@@ -64,7 +64,6 @@ impl<'a> Window<'a> {
         Self { segment, start: 0, bytes: Vec::new(), read_bytes: READ_BYTES }
     }
 
-    /// The record at `offset`.
     pub(super) fn record(&mut self, offset: u64) -> io::Result<Result<Decoded, Invalid>> {
         let is_legacy = self.segment.is_legacy;
         let header = self.get(offset, RECORD_HEADER_BYTES as u64)?;

@@ -29,7 +29,6 @@ pub(crate) type Completion = Box<dyn FnOnce(io::Result<()>) + Send>;
 pub(crate) enum Job {
     /// Appends entries after the last one.
     Append {
-        /// The entries.
         entries: Vec<Entry>,
         /// The generation of the log that they belong to: see `State::generation`.
         generation: u64,

@@ -219,7 +219,6 @@ impl Machine {
         self.covers.lock().or_abort()
     }
 
-    /// The snapshots.
     pub(crate) fn store(&self) -> &SnapshotStore {
         &self.store
     }

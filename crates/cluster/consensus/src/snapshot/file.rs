@@ -21,11 +21,9 @@ const CHUNK_BYTES: usize = 256 << 10;
 pub(crate) struct SnapshotFile {
     /// The file itself.
     pub(crate) file: Arc<dyn File>,
-    /// Its path.
     pub(crate) path: PathBuf,
     /// What it covers.
     pub(crate) meta: Arc<SnapshotMeta>,
-    /// Its identity.
     pub(crate) identity: SnapshotIdentity,
     /// Whether it has the framing of the first release.
     pub(crate) is_legacy: bool,

@@ -62,11 +62,8 @@ pub type Preview<'a> = BoxFuture<'a, Result<Vec<Previewed>, JoinProblem>>;
 /// A member of a pool that was not joined yet.
 #[derive(Clone, Debug)]
 pub struct Previewed {
-    /// Its name.
     pub name: Name,
-    /// Its address.
     pub address: SocketAddr,
-    /// Its tags.
     pub tags: Tags,
 }
 

@@ -74,7 +74,6 @@ pub enum StartError {
     /// The address is in use, for example.
     #[error("gossip can't listen at {address}: {error}")]
     Listen {
-        /// The address.
         address: SocketAddr,
         /// What the system says.
         error: io::Error,
@@ -82,7 +81,6 @@ pub enum StartError {
     /// Without its keys, the member would not understand the others.
     #[error("the gossip keys in {file} can't be read or written: {error}", file = file.display())]
     Keys {
-        /// The file.
         file: PathBuf,
         /// What is wrong.
         error: io::Error,

@@ -15,11 +15,8 @@ use crate::wire::serf::{Status, Tags, decode_tags, find_tag};
 /// A node that wants to join, or a member whose profile has changed.
 #[derive(Clone, Copy, Debug)]
 pub struct Candidate<'a> {
-    /// Its name.
     pub name: &'a str,
-    /// Its address.
     pub address: SocketAddr,
-    /// Its tags.
     pub tags: &'a Tags,
 }
 

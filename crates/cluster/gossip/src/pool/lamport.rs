@@ -19,7 +19,6 @@ impl Clock {
         Self { next: next.max(1) }
     }
 
-    /// The next Lamport time.
     pub(super) fn next(self) -> LamportTime {
         self.next
     }

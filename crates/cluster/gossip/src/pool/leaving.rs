@@ -23,7 +23,6 @@ const DIRECT_INTENTS_MAX: usize = 64;
 pub(super) enum Departure {
     /// It tells the others that it means to leave.
     Announcing,
-    /// It says goodbye.
     SayingGoodbye,
     /// It still answers, until this time.
     Lingering(Duration),

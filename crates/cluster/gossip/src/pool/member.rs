@@ -16,7 +16,6 @@ use crate::wire::serf::{LamportTime, NamedMember, Status, Tags, decode_tags};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
     pub(super) profile: Arc<Profile>,
-    /// Its status.
     pub status: Status,
     /// When it got that status, in the pool's time.
     pub since: Duration,
@@ -28,7 +27,6 @@ impl Member {
         &self.profile.node
     }
 
-    /// Its address.
     pub fn address(&self) -> SocketAddr {
         self.profile.address
     }

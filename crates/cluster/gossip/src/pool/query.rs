@@ -17,7 +17,6 @@ pub type QueryId = u32;
 /// A question to all members, or some.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ask {
-    /// Its name.
     pub name: String,
     /// The query's payload.
     pub payload: Bytes,
@@ -53,7 +52,6 @@ pub struct Asked {
 pub enum Response {
     /// It has received the query.
     Received(Name),
-    /// It answers.
     Answered(Name, Bytes),
 }
 

@@ -18,7 +18,6 @@ pub enum Report {
     Changed(Member),
     /// A member has died.
     Failed(Member),
-    /// A member has left.
     Left(Member),
     /// A member that was gone is forgotten.
     Reaped(Member),

@@ -14,22 +14,11 @@ use crate::wire::message::{Message, Name};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect<Report = Event> {
     /// Send these messages as one datagram.
-    Send {
-        /// The receiver.
-        to: SocketAddr,
-        /// The messages.
-        messages: Vec<Message>,
-    },
+    Send { to: SocketAddr, messages: Vec<Message> },
     /// Send the same datagram to several members.
-    Spread {
-        /// The receivers.
-        to: Vec<SocketAddr>,
-        /// The messages.
-        messages: Vec<Message>,
-    },
+    Spread { to: Vec<SocketAddr>, messages: Vec<Message> },
     /// Send a ping over a stream. If the answer comes in time, call [`Swim::stream_answered`](super::Swim).
     PingByStream {
-        /// The receiver.
         to: SocketAddr,
         /// The target member.
         node: Name,
@@ -40,12 +29,7 @@ pub enum Effect<Report = Event> {
     },
     /// Exchange full state with a member: send [`Swim::exchange`](super::Swim) over a stream, and give the answer to
     /// [`Swim::merge`](super::Swim).
-    Exchange {
-        /// Its address.
-        with: SocketAddr,
-        /// Its name.
-        node: Name,
-    },
+    Exchange { with: SocketAddr, node: Name },
     /// Report to the layer above.
     Report(Report),
 }
@@ -72,7 +56,6 @@ pub enum Event {
     Changed(Member),
     /// A member has died.
     Failed(Member),
-    /// A member has left.
     Left(Member),
     /// A member that was gone is forgotten.
     Reaped(Member),
@@ -87,7 +70,6 @@ pub enum Event {
     },
     /// A member answered a ping that went directly to it.
     RoundTrip {
-        /// The member.
         node: Name,
         /// How long that took.
         time: Duration,

@@ -28,7 +28,6 @@ const ANNOUNCED_MAX: usize = 32;
 pub struct Refused {
     /// The member that is not accepted.
     pub node: Name,
-    /// Its address.
     pub address: SocketAddr,
     /// Why, as a sentence.
     pub reason: String,

@@ -10,9 +10,7 @@ use crate::wire::message::{Alive, Condition, Name, Versions};
 /// What a member says about itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Profile {
-    /// Its name.
     pub node: Name,
-    /// Its address.
     pub address: SocketAddr,
     /// What the layer above says about it: its tags.
     pub meta: Bytes,

@@ -28,7 +28,6 @@ impl Random {
         ((u128::from(self.number()) * limit as u128) >> 64) as usize
     }
 
-    /// A random part of a duration.
     pub(crate) fn part_of(&mut self, whole: Duration) -> Duration {
         whole.mul_f64(f64::from(self.small()) / f64::from(u32::MAX))
     }

@@ -54,7 +54,6 @@ impl Frame {
         out
     }
 
-    /// Decodes it from bytes.
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
         let (&kind, mut content) = bytes.split_first().ok_or(Malformed::Short)?;
         match kind {

@@ -68,9 +68,7 @@ pub struct IndirectPing {
 /// Who sent a ping, and where the answer goes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Source {
-    /// Its address.
     pub address: SocketAddr,
-    /// Its name.
     pub node: Name,
 }
 
@@ -90,9 +88,7 @@ pub struct Claim {
 pub struct Alive {
     /// Only the member itself raises this number, to refute claims about it.
     pub incarnation: u32,
-    /// Its name.
     pub node: Name,
-    /// Its address.
     pub address: SocketAddr,
     /// What the layer above says about it: its tags. At most [`META_BYTES_MAX`].
     pub meta: Bytes,
@@ -123,7 +119,6 @@ pub enum Condition {
 /// A member in a full state exchange.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeState {
-    /// The member.
     pub node: Alive,
     /// What the sender thinks of it.
     pub condition: Condition,

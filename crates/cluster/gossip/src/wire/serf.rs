@@ -43,7 +43,6 @@ pub enum Message {
     Leave {
         /// The time of this news.
         time: LamportTime,
-        /// The member.
         node: Name,
         /// Whether to forget it immediately.
         prune: bool,
@@ -52,7 +51,6 @@ pub enum Message {
     Join {
         /// The time of this news.
         time: LamportTime,
-        /// The member.
         node: Name,
     },
     /// Something happened that concerns a user's programs.
@@ -82,7 +80,6 @@ pub enum Message {
 /// An event that a user has fired.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Its name.
     pub name: String,
     /// What its handlers get.
     pub payload: Bytes,
@@ -109,7 +106,6 @@ pub struct Query {
     pub relay_factor: u8,
     /// How long answers are awaited.
     pub timeout: Duration,
-    /// Its name.
     pub name: String,
     /// What its handlers get.
     pub payload: Bytes,
@@ -121,12 +117,7 @@ pub enum Filter {
     /// These members.
     Nodes(Vec<Name>),
     /// Members with a tag that a regular expression matches, anywhere in it. A missing tag is empty.
-    Tag {
-        /// The tag.
-        tag: String,
-        /// The expression.
-        expression: String,
-    },
+    Tag { tag: String, expression: String },
     /// A filter that this release does not know. Nobody matches it.
     Unknown(Bytes),
 }
@@ -142,6 +133,5 @@ pub struct Response {
     pub from: Name,
     /// Whether it is only an acknowledgement.
     pub is_ack: bool,
-    /// The answer.
     pub payload: Bytes,
 }

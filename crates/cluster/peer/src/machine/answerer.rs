@@ -15,9 +15,7 @@ use crate::wire::{Frame, MESSAGE_BYTES_MAX, Malformed, Opening, URGENT_CALLS_MAX
 /// A request that has arrived.
 #[derive(Debug)]
 pub(crate) struct Requested {
-    /// The call.
     pub(crate) call: u64,
-    /// What it is.
     pub(crate) opening: Opening,
     /// When the caller stops waiting.
     pub(crate) deadline: Duration,
@@ -31,15 +29,9 @@ pub(crate) enum Event {
     /// Carry out a request.
     Requested(Requested),
     /// A stream has something to read, or room for the next chunk.
-    Progress {
-        /// The call.
-        call: u64,
-    },
+    Progress { call: u64 },
     /// Stop working on a call: nobody is waiting for it any more.
-    Cancelled {
-        /// The call.
-        call: u64,
-    },
+    Cancelled { call: u64 },
 }
 
 /// See the module's description.

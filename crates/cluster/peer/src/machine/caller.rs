@@ -32,16 +32,12 @@ pub(crate) struct Start {
 pub(crate) enum Event {
     /// A call is over.
     Answered {
-        /// The call.
         call: u64,
         /// Its answer; of a stream, always a refusal.
         answer: Result<Message, Refusal>,
     },
     /// A stream has something to read, or room for the next chunk.
-    Progress {
-        /// The call.
-        call: u64,
-    },
+    Progress { call: u64 },
     /// The other side takes no new calls. New ones need a new connection.
     Closing,
 }

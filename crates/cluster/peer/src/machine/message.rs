@@ -26,7 +26,6 @@ impl Outgoing {
         Self { chunk, is_last: false, is_sent: false, credit: WINDOW_BYTES }
     }
 
-    /// A whole message.
     pub(super) fn whole(message: Bytes) -> Self {
         Self { is_last: true, ..Self::new(message) }
     }
@@ -79,7 +78,6 @@ impl Outgoing {
 /// A complete message. Its memory is charged until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Message {
-    /// The content.
     pub(crate) bytes: Bytes,
     /// What it is charged, unless it is short.
     pub(crate) charge: Option<Charge>,

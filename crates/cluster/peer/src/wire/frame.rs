@@ -52,7 +52,6 @@ const UNANSWERED: u8 = 3;
 pub enum Frame<'a> {
     /// Begins a call.
     Open {
-        /// Its number.
         call: u64,
         /// What the call is.
         opening: Opening,
@@ -65,7 +64,6 @@ pub enum Frame<'a> {
     Piece {
         /// The call it belongs to.
         call: u64,
-        /// The bytes.
         piece: &'a [u8],
         /// Whether the message ends here.
         is_last: bool,
@@ -78,13 +76,9 @@ pub enum Frame<'a> {
         bytes: u32,
     },
     /// Nobody is waiting for the answer any more.
-    Cancel {
-        /// The call.
-        call: u64,
-    },
+    Cancel { call: u64 },
     /// Replaces an answer.
     Refused {
-        /// The call.
         call: u64,
         /// Why there is none.
         refusal: Refusal,

@@ -89,7 +89,6 @@ pub struct GreetingHead {
 }
 
 impl GreetingHead {
-    /// Reads it.
     pub fn read([kind, low, high]: [u8; GREETING_HEAD_BYTES]) -> Result<Self, Malformed> {
         let length = usize::from(u16::from_le_bytes([low, high]));
         if !(HELLO..=PROOFS).contains(&kind) {
@@ -103,7 +102,6 @@ impl GreetingHead {
 }
 
 impl Greeting {
-    /// The greeting's bytes.
     pub fn bytes(&self) -> Vec<u8> {
         let mut fields = Vec::new();
         let kind = match self {

@@ -42,7 +42,6 @@ pub enum Kind {
 /// The start of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
-    /// What it is for.
     pub kind: Kind,
     /// Any of `SYN`, `ACK`, `FIN` and `RST`.
     pub flags: u16,

@@ -84,12 +84,10 @@ struct Memory {
 }
 
 impl Controller {
-    /// The settings.
     pub fn settings(&self) -> &Settings {
         &self.0.context.settings
     }
 
-    /// The node.
     pub fn node(&self) -> &Handle {
         &self.0.context.node
     }

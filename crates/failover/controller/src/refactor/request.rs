@@ -76,7 +76,6 @@ pub enum Refactoring {
     FlushBinlogs(InstanceKey),
     /// Deletes its binary logs before a file, if all its replicas have applied them.
     PurgeBinlogs {
-        /// The server.
         key: InstanceKey,
         /// The first file that stays.
         file: String,

@@ -18,7 +18,6 @@ const REQUEST_BYTES_MAX: usize = 16 << 10;
 /// The answer to a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answered {
-    /// Its JSON.
     pub body: Bytes,
     /// Its age, if it was cached and the leader has not answered.
     pub age_ms: Option<u64>,

@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 /// What a call starts with, before the JSON of `[who, request]`.
 pub(crate) const MARK: &[u8] = b"v1 ";
 
-/// A request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Request {
     /// Reads what the leader knows.
@@ -55,7 +54,6 @@ pub enum Change {
 /// Why a request has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// The status.
     pub status: StatusCode,
     /// The reason, for the client.
     pub text: String,

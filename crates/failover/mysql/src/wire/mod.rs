@@ -19,7 +19,6 @@ use crate::rows::shortened;
 const OK: u8 = 0x00;
 /// That of one that ends a list or, while logging in, asks for a different method.
 const END: u8 = 0xfe;
-/// That of an error.
 const ERROR: u8 = 0xff;
 
 /// The unread part of a packet. Each method returns `None` if too little is left.

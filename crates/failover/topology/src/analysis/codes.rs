@@ -10,7 +10,6 @@ macro_rules! named {
         }
 
         impl $type {
-            /// All of them.
             pub const ALL: &[Self] = &[$(Self::$variant),+];
 
             /// The name that hooks and the API use.

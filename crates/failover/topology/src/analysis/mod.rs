@@ -15,9 +15,7 @@ use crate::{ClusterId, Doubt, Duty, GroupKind, Hearing, Instance, InstanceKey, P
 /// What is wrong with a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// The server.
     pub key: InstanceKey,
-    /// Its cluster.
     pub cluster: ClusterId,
     /// Its place there.
     pub role: Role,

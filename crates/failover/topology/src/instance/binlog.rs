@@ -9,9 +9,7 @@ use serde::{Deserialize, Serialize};
 pub struct Binlog {
     /// Its end. Unknown while commits wait for a replica.
     pub position: Position,
-    /// `binlog_format`.
     pub format: BinlogFormat,
-    /// `binlog_row_image`.
     pub row_image: String,
     /// Whether it also has what was replicated (`log_replica_updates`).
     pub has_replicated: bool,
@@ -49,11 +47,9 @@ impl BinlogFilters {
 /// How changes are logged. A server that logs can only replicate from one with the same or an earlier format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum BinlogFormat {
-    /// As statements.
     Statement,
     /// As statements, where that is safe.
     Mixed,
-    /// As rows.
     #[default]
     Row,
 }

@@ -18,11 +18,9 @@ pub enum GroupKind {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Group {
-    /// The kind of group.
     pub kind: GroupKind,
     /// Whether this member's GTIDs mean nothing to the others, as in Galera without `wsrep_gtid_mode`.
     pub has_own_gtids: bool,
-    /// The group's name.
     pub name: String,
     /// Whether only one member takes writes.
     pub is_single_primary: bool,

@@ -23,7 +23,6 @@ impl PromotionRule {
         self.into()
     }
 
-    /// The rule with this name.
     pub fn named(name: &str) -> Option<Self> {
         [Self::Prefer, Self::Neutral, Self::PreferNot, Self::MustNot].into_iter().find(|rule| rule.name() == name)
     }
@@ -33,19 +32,14 @@ impl PromotionRule {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Labels {
-    /// Its datacenter.
     pub datacenter: String,
-    /// Its region.
     pub region: String,
     /// Its physical environment, such as a rack or a zone.
     pub environment: String,
     /// A name for people.
     pub alias: String,
-    /// The alias of its cluster.
     pub cluster_alias: String,
-    /// The domain of its cluster.
     pub cluster_domain: String,
-    /// Its promotion rule.
     pub rule: Option<PromotionRule>,
     /// How much it is wanted as a semi-synchronous replica; 0 for never.
     pub semi_sync_priority: Option<u32>,

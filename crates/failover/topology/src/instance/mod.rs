@@ -34,7 +34,6 @@ pub struct Instance {
     pub own_name: Option<InstanceKey>,
     /// What its name resolves to, in order; nothing if that is an address itself.
     pub addresses: Vec<IpAddr>,
-    /// `server_id`.
     pub server_id: u32,
     /// `server_uuid`; empty for MariaDB.
     pub uuid: String,
@@ -48,7 +47,6 @@ pub struct Instance {
     pub executed_at_start: Option<Gtids>,
     /// Where that binary log begins.
     pub binlog_at_start: Option<Position>,
-    /// `read_only`.
     pub is_read_only: bool,
     /// `super_read_only`; `None` if it has no such setting.
     pub is_super_read_only: Option<bool>,
@@ -102,7 +100,6 @@ pub struct Instance {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Events {
-    /// `event_scheduler`.
     pub is_scheduler_on: bool,
     /// The database and the name of each that is enabled. A replica has them all disabled, and can't tell which were not.
     pub enabled: Vec<(String, String)>,
@@ -122,7 +119,6 @@ pub enum Writes {
     Stalled,
     /// One waits for a lock, such as a backup's.
     Blocked,
-    /// The disk is full.
     DiskFull,
     /// The server refuses them with this message, mostly for want of a privilege.
     Refused(String),
@@ -140,7 +136,6 @@ impl Instance {
         group.and_then(|group| group.primary.as_ref()).or_else(|| self.channel()?.source.as_ref())
     }
 
-    /// The channel with this name.
     pub fn channel_named(&self, name: &str) -> Option<&Channel> {
         self.channels.iter().find(|channel| channel.name == name)
     }

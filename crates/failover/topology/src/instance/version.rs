@@ -15,13 +15,11 @@ pub enum Flavor {
 /// A server's release.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Version {
-    /// The family.
     pub flavor: Flavor,
     /// Major, minor and patch number.
     pub number: (u16, u16, u16),
     /// `version`, as the server gives it.
     pub text: String,
-    /// `version_comment`.
     pub comment: String,
 }
 

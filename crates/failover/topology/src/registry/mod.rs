@@ -220,7 +220,6 @@ pub struct AuditEntry {
     pub operation: String,
     /// The server that it was about.
     pub key: Option<InstanceKey>,
-    /// The details.
     pub message: String,
 }
 

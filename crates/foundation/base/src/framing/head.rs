@@ -33,7 +33,6 @@ pub struct Head<'a> {
     pub fields: &'a [u8],
     /// The length of the whole head.
     pub bytes: usize,
-    /// The checksum of the head.
     pub checksum: u32,
 }
 

@@ -37,7 +37,6 @@ pub struct Framing {
 /// A frame that was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Frame<'a> {
-    /// Its content.
     pub payload: &'a [u8],
     /// The length of the whole frame, head and padding included.
     pub bytes: usize,
@@ -56,12 +55,7 @@ pub enum Broken {
     Damaged,
     /// The length is above the limit, so no memory is set aside for it.
     #[error("a length of {bytes} bytes, more than the {limit} allowed")]
-    TooLarge {
-        /// The length.
-        bytes: usize,
-        /// The limit.
-        limit: usize,
-    },
+    TooLarge { bytes: usize, limit: usize },
 }
 
 impl Framing {

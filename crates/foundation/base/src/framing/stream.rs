@@ -90,7 +90,6 @@ pub enum Part<'a> {
         /// The content of the head.
         fields: &'a [u8],
     },
-    /// A record.
     Record(&'a [u8]),
     /// The end, with the checksum of the whole file.
     End(u32),

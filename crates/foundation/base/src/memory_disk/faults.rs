@@ -8,7 +8,6 @@ use crate::panics::OrAbort as _;
 
 /// An operation on a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[allow(missing_docs, reason = "they are the methods of `Disk` and `File`")]
 pub enum Operation {
     /// Opens an existing file.
     Open,

@@ -82,7 +82,6 @@ impl Drop for MemoryFile {
     }
 }
 
-/// An open file.
 pub(super) struct OpenFile {
     pub(super) disk: MemoryDisk,
     pub(super) file: Arc<MemoryFile>,

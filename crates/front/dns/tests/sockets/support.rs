@@ -103,7 +103,6 @@ impl Running {
         self.propose(registration(node, address, service));
     }
 
-    /// Registers a node with a service and the status of its check.
     pub(crate) fn register_as(&self, node: &str, address: &str, service: &str, status: CheckStatus) {
         let mut registration = registration(node, address, Some(service));
         registration.checks.iter_mut().for_each(|check| check.status = status);

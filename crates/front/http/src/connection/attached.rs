@@ -44,11 +44,9 @@ impl Detached {
 
 /// A parked request.
 pub(super) struct Parked {
-    /// Its connection.
     pub(super) stream: Stream,
     /// What the client sent after it.
     pub(super) rest: Bytes,
-    /// Its answer.
     pub(super) answer: Answer,
 }
 

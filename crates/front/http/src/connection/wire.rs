@@ -16,7 +16,6 @@ use super::request_line::RequestLines;
 use crate::reply::Reply;
 use crate::stream::Stream;
 
-/// A future answer.
 pub(super) type Answer = Pin<Box<dyn Future<Output = Reply> + Send>>;
 
 /// A stream, preceded by bytes that were already read.

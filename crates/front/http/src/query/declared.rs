@@ -28,7 +28,6 @@ pub enum Kind {
 /// A parameter of the query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Parameter {
-    /// Its name.
     pub name: &'static str,
     /// What it holds.
     pub kind: Kind,

@@ -90,7 +90,6 @@ struct Defaults {
 
 /// What proxies need to know of their agent.
 pub struct Site {
-    /// Its datacenter.
     pub datacenter: String,
     /// Its DNS domain and then any other, for the certificates of ingress gateways.
     pub domains: Vec<String>,

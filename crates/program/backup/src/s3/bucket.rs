@@ -10,7 +10,6 @@ const KEY: &AsciiSet = &percent::component_except(b"/");
 /// A bucket, and how snapshots are kept in it.
 #[derive(Clone, Debug)]
 pub struct Bucket {
-    /// Its name.
     pub name: String,
     /// The region that requests are signed for.
     pub region: String,

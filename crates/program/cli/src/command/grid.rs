@@ -21,7 +21,6 @@ use quorate_scripts::child::Shutdown;
 /// The pause after a read that has failed, while waiting or watching.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// Runs one command.
 pub(super) async fn run(command: GridCommand) -> Result<(), Failure> {
     let outcome = match command {
         GridCommand::List(flags) => list(&flags).await,

@@ -70,7 +70,6 @@ impl Failure {
     }
 }
 
-/// Prints one line.
 pub(crate) fn print(line: impl AsRef<str>) -> Result<(), Failure> {
     print_raw(printable::line(line.as_ref()).as_bytes())
 }

@@ -90,7 +90,6 @@ pub(super) fn listed(things: &BTreeMap<&str, u64>) -> String {
     things.join(", ")
 }
 
-/// The file in the arguments.
 pub(super) fn file_of(arguments: Vec<std::ffi::OsString>) -> Result<PathBuf, Failure> {
     at_most_one(arguments)?.map(PathBuf::from).ok_or_else(|| Failure::new("Missing FILE argument"))
 }

@@ -258,7 +258,6 @@ impl<'a> Rewriter<'a> {
     }
 }
 
-/// The names of a flag.
 pub(crate) fn names(flag: &clap::Arg) -> impl Iterator<Item = &str> {
     flag.get_long().into_iter().chain(flag.get_all_aliases().into_iter().flatten())
 }

@@ -12,7 +12,6 @@ const RECOVER_HELP: &str = "Example: quorate operator raft recover -data-dir=/va
     For when a majority of the servers is lost for good. Stop the server that is left first. It becomes the only member of a new\n\
     cluster and keeps all of its data. Without -yes, this prints what would happen and changes nothing.";
 
-/// What `hand-back` is for.
 const HAND_BACK_HELP: &str = "Example: quorate operator hand-back -data-dir=/opt/consul\n\n\
     Writes the agent's services, checks, tokens and gossip keys to Consul's files. Stop the agent first, with SIGKILL so\n\
     that its sessions survive, and start Consul right afterwards.";

@@ -32,7 +32,6 @@ fn message(error: ConversionError) -> &'static str {
     }
 }
 
-/// A port.
 pub(crate) fn go_port(text: &str) -> Result<u16, &'static str> {
     u16::try_from(go_int(text)?).map_err(|_| OUT_OF_RANGE)
 }
@@ -42,7 +41,6 @@ pub(crate) fn go_count(text: &str) -> Result<usize, &'static str> {
     usize::try_from(go_int(text)?).map_err(|_| OUT_OF_RANGE)
 }
 
-/// A duration.
 pub(crate) fn go_duration(text: &str) -> Result<GoDuration, &'static str> {
     GoDuration::parse(text).map_err(|_| PARSE_ERROR)
 }

@@ -17,9 +17,7 @@ use crate::secret::Secret;
 /// What the configuration says about access to AWS. The rest comes from the environment and the machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Access {
-    /// The id of an access key.
     pub access_key_id: Option<String>,
-    /// Its secret.
     pub secret_access_key: Option<Secret>,
     /// The token of a temporary key.
     pub session_token: Option<Secret>,
@@ -33,7 +31,6 @@ pub struct Access {
     pub sts_endpoint: Option<String>,
     /// The metadata service of the instance or container.
     pub metadata_endpoint: Option<String>,
-    /// The region.
     pub region: Option<String>,
 }
 

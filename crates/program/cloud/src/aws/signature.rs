@@ -20,9 +20,7 @@ const PATH: &AsciiSet = &percent::component_except(b"/");
 /// An access key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Credentials {
-    /// Its id.
     pub access_key_id: String,
-    /// Its secret.
     pub secret_access_key: Secret,
     /// The token of a temporary key.
     pub session_token: Option<Secret>,

@@ -25,7 +25,6 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(60);
 /// A machine, container or pod that was found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Machine {
-    /// Its address.
     pub ip: IpAddr,
     /// The port to join, if the cloud knows it.
     pub port: Option<u16>,

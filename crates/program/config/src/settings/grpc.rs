@@ -21,7 +21,6 @@ pub struct GrpcSettings {
     pub sockets: Vec<PathBuf>,
     /// Where it is served only with TLS.
     pub tls_addresses: Vec<SocketAddr>,
-    /// The certificates.
     pub tls: Option<TlsFiles>,
     /// Whether `verify_incoming` also applies to the former, as before Consul 1.14.
     pub verifies_everywhere: bool,

@@ -46,7 +46,6 @@ impl NodeTls {
         [self.verify_incoming, self.verify_outgoing, self.server_name.is_some()].map(|is_on| is_on || self.is_managed)
     }
 
-    /// `tls_min_version`.
     pub fn version_min(&self) -> &'static str {
         match self.version_min {
             TlsVersion::V1_2 => "TLSv1_2",

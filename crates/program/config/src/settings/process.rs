@@ -189,7 +189,6 @@ impl Resolver<'_> {
     }
 }
 
-/// A level by one of its names.
 pub fn level_by_name(name: &str) -> Option<tracing::Level> {
     match name.to_ascii_uppercase().as_str() {
         "TRACE" => Some(tracing::Level::TRACE),

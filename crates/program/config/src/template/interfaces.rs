@@ -7,14 +7,11 @@ use nix::net::if_::InterfaceFlags;
 /// Some addresses.
 pub type Addresses = Vec<InterfaceAddress>;
 
-/// An address on an interface.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InterfaceAddress {
-    /// The interface's name.
     pub name: String,
     /// What the interface is and can do.
     pub flags: InterfaceFlags,
-    /// Its address.
     pub address: IpAddr,
     /// The length of the network prefix in bits.
     pub prefix: u8,

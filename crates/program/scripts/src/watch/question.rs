@@ -16,7 +16,6 @@ pub struct Subject {
     pub kind: String,
     /// A filter expression.
     pub filter: String,
-    /// The key.
     pub key: String,
     /// The name of an event.
     pub name: String,

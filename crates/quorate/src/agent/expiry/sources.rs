@@ -17,10 +17,11 @@ const RESTART: &str = "replace it, and restart the agent";
 /// Who replaces a certificate.
 #[derive(Clone, Copy)]
 pub(super) enum Renewal {
-    /// The operator.
     Manual,
     /// The cluster, before only this fraction of its life is left.
-    Automatic { overdue_part: i64 },
+    Automatic {
+        overdue_part: i64,
+    },
 }
 
 /// Certificates are renewed with at least three tenths of their life left.

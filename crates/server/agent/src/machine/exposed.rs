@@ -26,7 +26,6 @@ pub struct ExposedCheck {
     pub protocol: &'static str,
     /// The service's port for that path.
     pub local_port: u16,
-    /// The port of the listener.
     pub listener_port: u16,
 }
 

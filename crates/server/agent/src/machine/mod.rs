@@ -62,15 +62,12 @@ pub enum Effect {
     Run {
         /// The run, numbered from 1.
         run: u64,
-        /// The check.
         check: Arc<CheckDefinition>,
     },
     /// Watch the node or service that an alias stands for on a different node, until this is cancelled. Call
     /// [`Machine::followed`] with its health, initially and after each change.
     Follow {
-        /// The run.
         run: u64,
-        /// The alias.
         check: Arc<CheckDefinition>,
         /// The longest time between two lookups if nothing changes, in milliseconds.
         interval_ms: u64,
@@ -78,18 +75,13 @@ pub enum Effect {
     /// Watch the central defaults of a proxy, until this is cancelled. Call [`Machine::set_defaults`] with them,
     /// initially and after each change.
     FollowDefaults {
-        /// The run.
         run: u64,
-        /// The proxy.
         proxy: Id,
         /// What to ask.
         query: DefaultsQuery,
     },
     /// End a run whose result is no longer needed. [`Machine::run_ended`] is still called after `Run`.
-    Cancel {
-        /// The run.
-        run: u64,
-    },
+    Cancel { run: u64 },
     /// Store the report of a TTL check.
     KeepState(Id, TtlState),
     /// Store a status for a quick restart.
@@ -104,7 +96,6 @@ pub enum Effect {
     ServicesChanged,
     /// Log the new status of a check, with the client that caused it.
     StatusChanged {
-        /// The check.
         check: Id,
         /// The old status.
         before: CheckStatus,
@@ -129,20 +120,16 @@ pub enum StoreKey {
 /// The last report of a TTL check, or a status for a quick restart.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TtlState {
-    /// Its status.
     pub status: CheckStatus,
-    /// Its output.
     pub output: String,
     /// How long it remains valid, in milliseconds.
     pub left_ms: u64,
 }
 
-/// The result of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunResult {
     /// The status that it found.
     pub status: CheckStatus,
-    /// Its output.
     pub output: String,
 }
 
@@ -168,7 +155,6 @@ pub struct CheckEntry {
     pub source: Source,
     /// Whether it was registered as part of its service.
     pub is_of_service: bool,
-    /// Its status.
     pub status: CheckStatus,
     /// Its last output.
     pub output: String,
@@ -200,9 +186,7 @@ type ChecksOf = OrdMap<Id, BTreeSet<Id>>;
 /// A snapshot of all services and checks, to read without blocking the machine.
 #[derive(Clone, Default)]
 pub struct Entries {
-    /// The services.
     pub services: Services,
-    /// The checks.
     pub checks: Checks,
     checks_of: ChecksOf,
 }

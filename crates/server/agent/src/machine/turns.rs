@@ -113,7 +113,6 @@ impl Turns {
         command.or_else(|| self.connections.next(now, settings.connections_max))
     }
 
-    /// A run begins.
     pub(super) fn begin(&mut self, now: u64, run: u64, check: &Check, turn: &Turn) {
         let lane = self.lane(check);
         let places = if turn.is_slow { &mut lane.slow } else { &mut lane.quick };

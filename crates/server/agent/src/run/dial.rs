@@ -31,7 +31,6 @@ fn split(address: &str) -> Result<(&str, &str), String> {
     Ok((if host.is_empty() { "127.0.0.1" } else { host }, port))
 }
 
-/// The host of an address.
 pub(super) fn host(address: &str) -> Result<&str, String> {
     split(address).map(|(host, _)| host)
 }

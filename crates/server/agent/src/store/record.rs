@@ -44,18 +44,14 @@ const DIGITS: usize = 8;
 /// The content of a file.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Record {
-    /// A service.
     Service(Box<api::ServiceDefinition>),
-    /// A check.
     Check {
-        /// The check.
         definition: Box<api::AgentCheckDefinition>,
         /// Whether it was registered as part of its service.
         is_of_service: bool,
     },
     /// Maintenance mode of a service, or of the node if the id is empty.
     Maintenance {
-        /// The service.
         service_id: String,
         /// The reason given.
         notes: String,
@@ -64,29 +60,22 @@ pub enum Record {
     },
     /// The last report of a TTL check.
     State {
-        /// The check.
         id: String,
-        /// Its status.
         status: CheckStatus,
-        /// Its output.
         output: String,
         /// When the report expires, in milliseconds since the Unix epoch.
         expires_ms: u64,
     },
     /// The status that a check continues with after a quick restart.
     Status {
-        /// The check.
         id: String,
-        /// Its status.
         status: CheckStatus,
-        /// Its output.
         output: String,
         /// When it stops being valid, in milliseconds since the Unix epoch.
         until_ms: u64,
     },
     /// What the agent has added to a proxy.
     Proxy {
-        /// The proxy.
         id: String,
         /// Its port and its defaults.
         state: ProxyState,

@@ -100,7 +100,6 @@ impl Memory {
         tokio::time::timeout(TIMEOUT, reached).await.unwrap_or_else(|_| panic!("never reached: {what}"));
     }
 
-    /// The status of a check.
     pub(crate) fn status(held: &Held, id: &str) -> Option<CheckStatus> {
         held.checks.get(id).map(|check| check.status)
     }

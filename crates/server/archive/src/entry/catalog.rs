@@ -51,7 +51,6 @@ pub fn service_fields(service: &Service) -> Json {
     })
 }
 
-/// The fields of a check.
 pub fn check_fields(check: &Check) -> Json {
     json!({
         "Node": check.node,
@@ -136,7 +135,6 @@ fn read_weights(value: &Value<'_>) -> Weights {
     Weights { passing: field(value, "Passing").signed(), warning: field(value, "Warning").signed() }
 }
 
-/// Reads a check.
 pub fn read_check(entry: &Value<'_>) -> Check {
     let mut check = Check::default();
     for (name, value) in entry.fields() {

@@ -9,7 +9,6 @@ use uuid::Uuid;
 use super::stamp::read_stamp;
 use crate::json::field;
 
-/// The fields of a session.
 pub fn session_fields(session: &Session) -> Json {
     let service_check = |check: &ServiceCheckReference| json!({"ID": check.id, "Namespace": check.namespace});
     json!({

@@ -30,7 +30,6 @@ pub enum Policy {
     RoundRobin,
     /// The least busy of this many, or in turn if the library lacks that.
     LeastRequest(u32),
-    /// By a hash.
     RingHash {
         /// The smallest size of the ring.
         minimum: u32,

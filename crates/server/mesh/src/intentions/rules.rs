@@ -111,7 +111,6 @@ fn matching<'a>(table: &'a BTreeMap<String, Decision>, source: &str) -> Option<&
     table.get(source).or_else(|| table.get(WILDCARD))
 }
 
-/// The rules of a destination.
 pub(crate) fn rules(state: &State, context: &Context<'_>, destination: &str) -> Rules {
     let mut rules = Table {
         trust_domain: context.trust_domain.into(),

@@ -85,7 +85,6 @@ impl Kind {
     /// The kinds that make up a discovery chain.
     pub(crate) const ROUTING: [Self; 3] = [Self::Router, Self::Splitter, Self::Resolver];
 
-    /// All kinds.
     pub fn all() -> impl Iterator<Item = Self> {
         KINDS.iter().map(|it| it.0)
     }

@@ -41,7 +41,6 @@ record! {
         meta: Texts = if_set("Meta"),
     }
 
-    /// The `proxy-defaults`.
     pub struct ProxyDefaults {
         kind: String = always("Kind"),
         name: String = always("Name"),

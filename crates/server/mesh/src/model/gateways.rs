@@ -8,7 +8,6 @@ use super::values::Texts;
 use super::words::{EscapedSlashes, Protocol, Underscores};
 
 record! {
-    /// An `ingress-gateway`.
     pub struct IngressGateway {
         kind: String = always("Kind"),
         name: String = always("Name").checked(service),
@@ -69,7 +68,6 @@ record! {
         cert_resource: String = if_set("CertResource"),
     }
 
-    /// A `terminating-gateway`.
     pub struct TerminatingGateway {
         kind: String = always("Kind"),
         name: String = always("Name").checked(service),

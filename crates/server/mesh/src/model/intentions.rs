@@ -20,10 +20,8 @@ const RUNS_MAX: usize = 24;
 const NO_JWTS: &str = "Quorate does not verify JWTs in the mesh";
 
 record! {
-    /// A `service-intentions`.
     pub struct ServiceIntentions {
         kind: String = always("Kind"),
-        /// The destination.
         name: String = always("Name").checked(service_or_all),
         sources: Vec<Source> = always("Sources"),
         jwt: Option<JwtRequirement> = if_given("JWT").unserved(NO_JWTS),

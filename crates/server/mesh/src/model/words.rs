@@ -214,9 +214,7 @@ pub enum Action {
     /// Nothing: its permissions decide.
     #[default]
     Unset,
-    /// It allows.
     Allow,
-    /// It denies.
     Deny,
     /// Any other word, which denies. It is kept, because writing one intention rewrites all that have its destination.
     Unknown(String),

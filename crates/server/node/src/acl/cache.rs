@@ -113,7 +113,6 @@ impl Cache {
         *self.known.lock().or_abort() = Generations::new(TABLE_BYTES_MAX);
     }
 
-    /// Forgets a secret.
     pub(crate) fn forget(&self, secret: &SecretDigest) {
         self.known.lock().or_abort().remove(secret);
     }

@@ -55,7 +55,6 @@ pub enum DownPolicy {
 }
 
 impl DownPolicy {
-    /// All of them.
     pub const ALL: [Self; 4] = [Self::Allow, Self::Deny, Self::ExtendCache, Self::AsyncCache];
 
     /// Its word in the configuration.

@@ -28,7 +28,6 @@ pub enum AgentToken {
 }
 
 impl AgentToken {
-    /// All of them.
     pub const ALL: [Self; 6] =
         [Self::Default, Self::Agent, Self::Recovery, Self::Replication, Self::Registration, Self::Dns];
 

@@ -155,7 +155,6 @@ impl Views {
         .is_some()
     }
 
-    /// Forgets a view.
     pub(crate) fn forget(&self, view_key: &ViewKey, watches: &WatchTable) {
         self.change(view_key, watches, |known| known.remove(view_key));
     }

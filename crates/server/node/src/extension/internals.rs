@@ -33,7 +33,6 @@ impl<'a> Internals<'a> {
         &self.0.0
     }
 
-    /// Its state.
     pub fn store(self) -> &'a Store {
         &self.node().store
     }

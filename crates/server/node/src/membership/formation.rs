@@ -61,7 +61,6 @@ pub(crate) enum Prospect {
     Join(String),
     /// Other servers expect a different number, so no group can agree.
     Disagreement {
-        /// One of them.
         name: String,
         /// The number that it expects.
         expected: usize,

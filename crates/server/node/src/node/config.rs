@@ -27,7 +27,6 @@ pub const ROTATION_SPREAD: Duration = Duration::from_secs(30);
 pub struct Config {
     /// The node's identity.
     pub id: NodeId,
-    /// Its name.
     pub name: String,
     /// The settings of Raft, its log and its snapshots. `None` for a client agent, which forwards requests to servers.
     pub consensus: Option<quorate_consensus::Config>,

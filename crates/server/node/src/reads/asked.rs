@@ -10,7 +10,6 @@ use quorate_state::{State, Topic};
 pub(crate) struct Asked {
     /// The caller, and what it may see.
     pub(crate) permissions: Permissions,
-    /// What is asked.
     pub(crate) query: Query,
 }
 

@@ -38,7 +38,6 @@ struct Parts {
     known: Arc<Known>,
     /// Whether the cached views may be used.
     is_fresh: bool,
-    /// What was added.
     added: Vec<(Subject, Arc<Part>)>,
 }
 

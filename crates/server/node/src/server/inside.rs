@@ -10,11 +10,9 @@ use super::Server;
 /// A server's internals.
 #[derive(Clone)]
 pub struct Inside {
-    /// Its vote.
     pub vote: Vote,
     /// The last entry in its state.
     pub applied: Option<LogId>,
-    /// Its state.
     pub state: Arc<State>,
     /// Its log from a certain entry on.
     pub entries: Vec<Entry>,

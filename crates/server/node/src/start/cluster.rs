@@ -94,7 +94,6 @@ pub enum ClusterError {
     /// The port for other nodes is taken, for example.
     #[error("this server can't listen for other nodes at {address}: {error}")]
     Listen {
-        /// The address.
         address: SocketAddr,
         /// The OS error.
         error: std::io::Error,
@@ -144,7 +143,6 @@ pub struct Membership {
 
 /// A node that runs, but neither serves nor looks for others yet.
 pub struct Started {
-    /// The node.
     pub node: Handle,
     /// The node as a member of its pool.
     pub gossip: Gossip,

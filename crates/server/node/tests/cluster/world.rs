@@ -273,7 +273,6 @@ impl World {
         assert!(matches!(response, Response::Done), "{response:?}");
     }
 
-    /// Asks a node.
     pub(crate) async fn ask(&self, node: u8, ask: Ask) -> Result<Answered, Refusal> {
         match self.serve(node, Body::Ask(ask)).await? {
             Reply::Answered(answered) => Ok(answered),

@@ -23,11 +23,9 @@ pub struct Application {
 /// How a new datacenter asks the primary to admit it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DatacenterApplication {
-    /// Its name.
     pub name: String,
     /// The root of its CA, in PEM.
     pub root: String,
-    /// The secret of a join token.
     pub join_token: Secret,
     /// The secret of the global management token that its operator will have.
     pub management_token: Secret,
@@ -36,11 +34,9 @@ pub struct DatacenterApplication {
 /// What a datacenter's leader tells the primary. Its certificate proves the name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DatacenterReport {
-    /// Its name.
     pub name: String,
     /// The roots of its CA, in PEM.
     pub roots: Vec<String>,
-    /// Its servers.
     pub servers: Vec<RemoteServer>,
     /// The [version](FederationAccess::version) that it has. If that is current, the reply lists no datacenters.
     pub version: Uuid,

@@ -31,7 +31,6 @@ pub struct LocalKey(pub Secret);
 /// What a client agent may choose about its certificate. The servers decide everything else.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CertificateNames {
-    /// The name of its node.
     pub node: String,
     /// DNS names in addition to `localhost`.
     pub dns_names: Vec<String>,

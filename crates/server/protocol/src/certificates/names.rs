@@ -30,12 +30,10 @@ impl CertificateNames {
         }
     }
 
-    /// All DNS names of the certificate.
     pub fn all_dns_names(&self) -> BTreeSet<String> {
         self.dns_names.iter().map(|name| name.to_ascii_lowercase()).chain(["localhost".to_owned()]).collect()
     }
 
-    /// All addresses of the certificate.
     pub fn all_ip_addresses(&self) -> BTreeSet<IpAddr> {
         self.ip_addresses.iter().copied().chain([Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()]).collect()
     }

@@ -9,9 +9,7 @@ pub use self::wire::{Unreadable, from_gossip, from_payload, to_gossip};
 /// A user event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Event {
-    /// Its id.
     pub id: Uuid,
-    /// Its name.
     pub name: String,
     /// The sender's data.
     pub payload: Vec<u8>,

@@ -92,7 +92,6 @@ pub(super) fn is_shown(what: &What, permissions: &Permissions, key_access: Acces
     }
 }
 
-/// The line for one entry.
 pub(super) fn describe(entry: &Entry) -> Line {
     let facts = Facts::of(&entry.what);
     let mut line = Line {

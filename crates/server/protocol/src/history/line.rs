@@ -30,7 +30,6 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// All kinds.
     pub const ALL: &[Self] = <Self as strum::VariantArray>::VARIANTS;
 
     /// Its name in the API.
@@ -52,7 +51,6 @@ impl Kind {
 /// One thing that happened, or the last of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
-    /// Its index.
     pub index: Index,
     /// Its time, in milliseconds since the Unix epoch.
     pub time_ms: u64,
@@ -64,7 +62,6 @@ pub struct Line {
     pub text: String,
     /// Its node; empty if it has none, like the next.
     pub node: String,
-    /// Its service.
     pub service: String,
     /// The id of its check or instance, `KIND/NAME` of its config entry, or its database cluster.
     pub name: String,

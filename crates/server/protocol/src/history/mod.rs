@@ -49,11 +49,8 @@ pub enum HistoryRequest {
 pub enum HistoryReply {
     /// What has happened.
     Timeline(Timeline),
-    /// The versions.
     Versions(Versions),
-    /// The keys.
     AsOf(Past),
-    /// The status.
     Status(HistoryStatus),
     /// Oldest first.
     Load(Vec<LoadSample>),
@@ -119,7 +116,6 @@ pub fn of(state: &State) -> Result<&History, HistoryError> {
 /// Asks for keys as they were.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AsOfQuery {
-    /// The key.
     pub key: Key,
     /// Whether it is a prefix.
     pub is_prefix: bool,
@@ -155,27 +151,22 @@ impl AsOfQuery {
 /// The settings of the history, and what it has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryStatus {
-    /// The settings.
     pub settings: Settings,
     /// All logs.
     pub logs: Vec<LogStatus>,
 }
 
-/// What a log has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogStatus {
-    /// Which log.
     pub log: Log,
     /// How far back it reaches.
     pub horizon: Horizon,
-    /// Its size.
     pub bytes: u64,
     /// The limit on that.
     pub bytes_max: u64,
 }
 
 impl HistoryStatus {
-    /// The status of a history.
     pub fn of(history: &History) -> Self {
         let status = |log| LogStatus {
             log,

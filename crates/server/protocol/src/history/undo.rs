@@ -16,7 +16,6 @@ const NAMES_BYTES_MAX: usize = 1 << 20;
 /// Asks to take a change back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UndoRequest {
-    /// Which.
     pub undo: Undo,
     /// Whether to go ahead without the keys that can't be taken back.
     pub allows_partial: bool,

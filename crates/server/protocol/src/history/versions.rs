@@ -13,13 +13,10 @@ const VERSIONS_MAX: usize = 1_000;
 /// Something that has versions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// A key.
     Key(Key),
     /// A config entry.
     Config {
-        /// Its kind.
         kind: String,
-        /// Its name.
         name: String,
     },
 }
@@ -27,7 +24,6 @@ pub enum Target {
 /// Asks for versions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VersionsQuery {
-    /// Of what.
     pub target: Target,
     /// Only those that are known to have been written by then.
     pub until: Option<Moment>,
@@ -52,7 +48,6 @@ pub struct Versions {
     pub horizon: Horizon,
 }
 
-/// One version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Version {
     /// Where it began.

@@ -29,7 +29,6 @@ pub struct AccessQuery {
 /// Somebody else's token. The request carries it, because a secondary datacenter may have no copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Subject {
-    /// Its accessor.
     pub accessor: Uuid,
     /// Its policies, roles and identities.
     pub grants: Grants,
@@ -40,7 +39,6 @@ pub struct Subject {
 /// A decision with its reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explanation {
-    /// The decision.
     pub is_allowed: bool,
     /// For people.
     pub reason: String,

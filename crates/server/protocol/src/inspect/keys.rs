@@ -32,7 +32,6 @@ pub struct KeySearch {
 /// What a search found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SearchResult {
-    /// By key.
     pub matches: Vec<KeyMatch>,
     /// Whether it stopped early.
     pub is_truncated: bool,
@@ -41,7 +40,6 @@ pub struct SearchResult {
 /// A key that a search found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyMatch {
-    /// Its name.
     pub key: Key,
     /// Whether that contains the text.
     pub is_in_name: bool,
@@ -52,13 +50,10 @@ pub struct KeyMatch {
 /// A key that a session holds, without its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lock {
-    /// Its name.
     pub key: Key,
-    /// The holder.
     pub session: SessionId,
     /// How often it was acquired.
     pub lock_index: u64,
-    /// Its flags.
     pub flags: u64,
     /// When it last changed.
     pub modified: Index,

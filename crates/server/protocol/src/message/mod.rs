@@ -39,12 +39,8 @@ pub const MESSAGE_BYTES_MAX: usize = 64 << 20;
 /// Why a value can't be sent as a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unsendable {
-    /// It is too long.
     #[error("it takes {bytes} bytes to send, and the limit is {MESSAGE_BYTES_MAX}")]
-    TooLong {
-        /// Its length.
-        bytes: usize,
-    },
+    TooLong { bytes: usize },
     /// It contains something that the format can't express.
     #[error(transparent)]
     NeedsNewerFormat(#[from] NeedsNewerFormat),
@@ -92,7 +88,6 @@ pub fn encode_reply(reply: &Result<Reply, Refusal>, format: Format) -> Bytes {
     encoded.unwrap_or_default()
 }
 
-/// Decodes a reply.
 pub fn decode_reply(bytes: &[u8]) -> Result<Result<Reply, Refusal>, Malformed> {
     let (mut reader, format) = begin(bytes)?;
     match reader.byte()? {

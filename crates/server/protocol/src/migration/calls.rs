@@ -49,7 +49,6 @@ wire_enum!(MigrationReply {
 wire_struct!(Report { epoch, is_drained, consul_servers });
 
 impl MigrationRequest {
-    /// Its bytes.
     pub fn encode(&self) -> Bytes {
         encode(self)
     }
@@ -61,7 +60,6 @@ impl MigrationRequest {
 }
 
 impl MigrationReply {
-    /// Its bytes.
     pub fn encode(&self) -> Bytes {
         encode(self)
     }

@@ -86,12 +86,10 @@ enum PhaseName {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Participant {
-    /// Its name.
     pub name: String,
     /// Its node id.
     #[serde(rename = "ID")]
     pub id: String,
-    /// What it is.
     pub kind: Kind,
     /// A server's RPC address, or a client agent's gossip address.
     pub address: SocketAddr,
@@ -107,11 +105,9 @@ pub struct Participant {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
-    /// A server of Consul.
     ConsulServer,
     /// A client agent of Consul.
     ConsulAgent,
-    /// A server of Quorate.
     QuorateServer,
     /// A client agent of Quorate.
     QuorateAgent,
@@ -199,7 +195,6 @@ pub struct RaftPeer {
     /// Its node id.
     #[serde(rename = "ID")]
     pub id: String,
-    /// Its name.
     pub name: String,
     /// Its RPC address.
     pub address: SocketAddr,

@@ -45,12 +45,10 @@ impl<'a> AclFilter<'a> {
         is_shown
     }
 
-    /// A key.
     pub fn key(&self, key: &Key) -> bool {
         self.shows(Resource::Key, key.as_bytes())
     }
 
-    /// A node.
     pub fn node(&self, name: &str) -> bool {
         self.shows(Resource::Node, name)
     }
@@ -70,7 +68,6 @@ impl<'a> AclFilter<'a> {
         self.node(&check.node) && self.service(&check.service_name)
     }
 
-    /// A session.
     pub fn session(&self, session: &Session) -> bool {
         self.shows(Resource::Session, &session.node)
     }

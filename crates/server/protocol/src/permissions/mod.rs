@@ -80,7 +80,6 @@ impl Permissions {
         Self { caller, held: Some(held) }
     }
 
-    /// The caller.
     pub fn caller(&self) -> &Caller {
         &self.caller
     }

@@ -12,11 +12,8 @@ use crate::permissions::AclFilter;
 /// A query about the ACL system. Answered by [`Answer::Acl`](super::Answer::Acl).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum AclQuery {
-    /// One entry.
     Entry(AclId),
-    /// The policy with this name.
     PolicyNamed(String),
-    /// The role with this name.
     RoleNamed(String),
     /// The caller's own token, with its secret.
     OwnToken,

@@ -14,7 +14,6 @@ pub struct Indexed {
     /// The index that a client passes to wait for the next change: that of the last change to anything the query
     /// depends on. At least 1.
     pub index: Index,
-    /// The answer.
     pub answer: Answer,
     /// Whether to report that entries were left out, because the caller may not read them.
     pub is_filtered: bool,

@@ -54,7 +54,6 @@ pub enum Query {
     /// The names of keys with a prefix, each cut off after the first separator that follows the prefix. Answered by
     /// [`Answer::Names`].
     KeyNames {
-        /// The prefix.
         prefix: Key,
         /// The separator; empty for whole names.
         separator: Box<[u8]>,
@@ -75,7 +74,6 @@ pub enum Query {
     },
     /// The instances of a service. Answered by [`Answer::Instances`].
     Instances {
-        /// The service.
         service: Box<str>,
         /// The tags that the instances must have.
         tags: Tags,
@@ -86,21 +84,18 @@ pub enum Query {
     },
     /// A node, given by its name or a prefix of its id, with its services. Answered by [`Answer::NodeServices`].
     NodeServices {
-        /// The node.
         node: Box<str>,
         /// The filter that the services must pass.
         filter: FilterText,
     },
     /// The checks of a node, given by its name or id, and of its services. Answered by [`Answer::Checks`].
     NodeChecks {
-        /// The node.
         node: Box<str>,
         /// The filter that the checks must pass.
         filter: FilterText,
     },
     /// The checks of the instances of a service. Answered by [`Answer::Checks`].
     ServiceChecks {
-        /// The service.
         service: Box<str>,
         /// Metadata that their nodes must have.
         meta: NodeMeta,
@@ -109,7 +104,6 @@ pub enum Query {
     },
     /// The checks with a certain status. Answered by [`Answer::Checks`].
     ChecksIn {
-        /// The status.
         status: Wanted,
         /// Metadata that their nodes must have.
         meta: NodeMeta,
@@ -154,7 +148,6 @@ pub enum Query {
     Acl(AclQuery),
     /// Like [`Query::Instances`], for the proxies, the native instances and the terminating gateways of a service.
     MeshInstances {
-        /// The service.
         service: Box<str>,
         /// The tags that the instances must have.
         tags: Tags,
@@ -180,7 +173,6 @@ pub enum Query {
 /// Asks for the instances of a service with their checks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct HealthQuery {
-    /// The service.
     pub service: Box<str>,
     /// The tags that the instances must have.
     pub tags: Tags,
@@ -258,7 +250,6 @@ pub enum Answer {
     ServiceRoots(ServiceRoots),
     /// The answer to a [`ConfigQuery`].
     Json(Arc<str>),
-    /// A batch of the change feed.
     Changes(Box<feed::Batch>),
 }
 
@@ -279,10 +270,8 @@ pub struct Execution {
     pub failovers: usize,
 }
 
-/// A node with services.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct NodeServices {
-    /// The node.
     pub node: Arc<Node>,
     /// Whether it has any services, even if none passes the filter.
     pub has_services: bool,
@@ -293,9 +282,7 @@ pub struct NodeServices {
 /// An instance of a service with the checks that affect it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Instance {
-    /// Its node.
     pub node: Arc<Node>,
-    /// The instance.
     pub service: Arc<Service>,
     /// The checks of its node, then its own.
     pub checks: Vec<Arc<Check>>,

@@ -12,7 +12,6 @@ use quorate_filter::{Budget, Filter, FilterError, OverBudget, Schema, Select};
 pub struct FilterText(pub(crate) Box<[u8]>);
 
 impl FilterText {
-    /// A filter with this text.
     pub fn new(text: &[u8]) -> Self {
         Self(text.into())
     }
@@ -22,7 +21,6 @@ impl FilterText {
         self.0.is_empty()
     }
 
-    /// The text.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
     }

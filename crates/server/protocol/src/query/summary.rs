@@ -100,7 +100,6 @@ impl ServiceSummary {
 /// How healthy the catalog is. A node or an instance is as healthy as the worst of its own checks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Overview {
-    /// The nodes.
     pub nodes: Tally,
     /// The instances, by their service's name.
     pub services: BTreeMap<String, Tally>,

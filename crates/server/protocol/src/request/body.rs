@@ -225,7 +225,6 @@ requests! {
                 false => Rules::new(Write, Unlimited, Data, Server(Consistency::Default), Need::OPERATOR_WRITE),
             },
         }
-        /// A request to the CA of services.
         #[from(ServiceCaRequest)]
         ServiceCa(request: Box<ServiceCaRequest>) => {
             tag: 24,

@@ -9,7 +9,6 @@ use super::table::requests;
 use crate::doctor::DoctorReply;
 
 requests! {
-    /// A request of the doctor.
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub enum DoctorRequest {
         /// Examines the servers and this agent, and says what is wrong. It needs `operator:read`.

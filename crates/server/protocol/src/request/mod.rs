@@ -38,16 +38,13 @@ use crate::error::Refusal;
 use crate::freshness::Consistency;
 use crate::query::Query;
 
-/// A request.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Request {
     /// The datacenter that is asked; empty for the node's own.
     pub datacenter: Box<str>,
-    /// The caller.
     pub caller: Caller,
     /// The source address, which is charged for the memory held for the request; `None` for the host's own requests.
     pub client: Option<IpAddr>,
-    /// What is requested.
     pub body: Body,
 }
 
@@ -211,7 +208,6 @@ pub enum Govern {
 /// An operation to commit.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Proposal {
-    /// The operation.
     pub operation: Operation,
     /// The only term in which it may be committed. For a leader's own duties, which must not take place once a
     /// different leader may have begun its own.
@@ -221,7 +217,6 @@ pub struct Proposal {
 /// A query, and how to answer it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Ask {
-    /// The query.
     pub query: Query,
     /// How fresh the answer must be.
     pub consistency: Consistency,

@@ -18,7 +18,6 @@ requests! {
                 = Reply::Pool(PoolReply::Members(members, is_filtered)) => (members, is_filtered),
             rules: Rules::new(Write, Unlimited, Cluster, Agent, Need::CheckedLater),
         }
-        /// The member with this name.
         Member(name: String) => {
             call: member -> Option<Member> = Reply::Pool(PoolReply::Members(mut members, _)) => members.pop(),
             rules: Rules::new(Write, Unlimited, Cluster, Agent, Need::CheckedLater),
@@ -40,7 +39,6 @@ requests! {
         }
         /// Marks a failed member as having left.
         ForceLeave {
-            /// Its name.
             node: String,
             /// Whether to forget it altogether.
             prune: bool,

@@ -35,7 +35,6 @@ pub enum Reply {
     Answered(Answered),
     /// The session, if there is one.
     Session(Option<Arc<Session>>),
-    /// It is done.
     Done,
     /// The events seen.
     Events(EventList),
@@ -45,7 +44,6 @@ pub enum Reply {
     Status(Box<Status>),
     /// The number of entries of each kind.
     Counts(Counts),
-    /// The datacenters.
     Datacenters(Vec<Box<str>>),
     /// An index in the log.
     ReadIndex(u64),
@@ -144,7 +142,6 @@ pub struct Archive {
     pub index: Index,
     /// How fresh it is.
     pub freshness: Freshness,
-    /// Its bytes.
     pub pieces: mpsc::Receiver<Bytes>,
 }
 

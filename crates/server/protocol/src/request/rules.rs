@@ -72,7 +72,6 @@ pub enum CheckedBy {
     OnlyServers,
     /// Nobody's: the token is not even looked at.
     Nobody,
-    /// This agent's.
     Agent,
     /// This agent's if it enforces ACLs, so that it works during an outage. Otherwise a server's.
     AgentOrServer,
@@ -80,7 +79,6 @@ pub enum CheckedBy {
     RemoteServer,
     /// That of a server whose state is this fresh.
     Server(Consistency),
-    /// The leader's.
     Leader,
 }
 

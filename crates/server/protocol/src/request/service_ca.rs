@@ -10,7 +10,6 @@ use crate::permissions::{Access, Resource};
 use crate::service_ca::ServiceCaReply;
 
 requests! {
-    /// A request to the CA of services.
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub enum ServiceCaRequest {
         /// Reads the configuration. That takes write access, because it may hold a key.
@@ -30,7 +29,6 @@ requests! {
         SignLeaf {
             /// The service that it identifies.
             service: String,
-            /// Its public key.
             public_key: Box<[u8]>,
             /// The other half.
             private_key: LocalKey,
@@ -44,9 +42,7 @@ requests! {
         }
         /// Signs the intermediate certificate of a secondary datacenter. The reply is its chain.
         SignIntermediate {
-            /// That datacenter.
             datacenter: String,
-            /// Its public key.
             public_key: Box<[u8]>,
             /// The other half.
             private_key: LocalKey,
@@ -57,11 +53,8 @@ requests! {
         }
         /// Like `SignLeaf`, for an ingress gateway whose clients check DNS names.
         SignGatewayLeaf {
-            /// The gateway.
             service: String,
-            /// The names.
             hosts: Vec<String>,
-            /// Its public key.
             public_key: Box<[u8]>,
             /// The other half.
             private_key: LocalKey,

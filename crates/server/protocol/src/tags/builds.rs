@@ -7,7 +7,6 @@ use quorate_state::{FORMAT_BASELINE, Format};
 
 use super::names::{BUILD, FORMAT, ID, PROGRAM, PROGRAM_AMONG_CONSUL, PROGRAM_IN_MIXED_WAN, Tags, value};
 
-/// A build of Quorate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct QuorateBuild<'a> {
     /// The number of its release.

@@ -15,7 +15,6 @@ use super::raft_exclusion;
 /// Whose servers are in a LAN pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PoolKind {
-    /// Quorate's.
     Quorate,
     /// Consul's. Its client agents may be of either program, and servers of Quorate may join it to take over.
     Consul,

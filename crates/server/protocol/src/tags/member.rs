@@ -18,11 +18,9 @@ use super::{builds, raft_exclusion};
 /// A member of the gossip pool.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
-    /// Its name.
     pub name: String,
     /// Its gossip address.
     pub address: SocketAddr,
-    /// Its liveness.
     pub presence: Presence,
     /// What it advertises about itself.
     pub tags: Tags,
@@ -87,7 +85,6 @@ impl Member {
         Some(Standing::from_tag(self.tags.get(STANDING)?))
     }
 
-    /// Its datacenter.
     pub fn datacenter(&self) -> &str {
         self.tags.get(DATACENTER).map_or("", String::as_str)
     }
@@ -149,13 +146,10 @@ impl Member {
 /// A server, as gossip knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Server {
-    /// Its id.
     pub id: Uuid,
-    /// Its name.
     pub name: String,
     /// Where it listens for other nodes.
     pub address: SocketAddr,
-    /// Its liveness.
     pub presence: Presence,
     /// The cluster that it belongs to. A new server belongs to none.
     pub cluster: Option<Uuid>,
@@ -183,9 +177,7 @@ impl Server {
 /// A Consul server, as gossip knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsulServer {
-    /// Its id.
     pub id: Uuid,
-    /// Its name.
     pub name: String,
     /// Where it listens for calls.
     pub address: SocketAddr,

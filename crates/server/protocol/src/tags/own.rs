@@ -12,9 +12,7 @@ use super::standing::Standing;
 /// What this node advertises about itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Own {
-    /// Its id.
     pub id: Uuid,
-    /// Its datacenter.
     pub datacenter: String,
     /// The version of this program.
     pub version: String,

@@ -105,7 +105,6 @@ impl State {
         }
     }
 
-    /// Deletes a key.
     pub(super) fn delete(&mut self, key: &Key, effects: &mut Effects) {
         let Some(old) = self.keys.get(key).cloned() else { return };
         if let Some(session) = old.session.and_then(|id| self.sessions.get(id)) {

@@ -68,16 +68,13 @@ pub struct Entry {
 /// What happened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum What {
-    /// A key changed.
     Key(KeyChange),
     /// Anything else.
     Event(Arc<Event>),
 }
 
-/// A change to one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyChange {
-    /// The key.
     pub key: Key,
     /// What was done.
     pub action: Action,
@@ -131,9 +128,7 @@ pub enum Event {
     KeysUnknown(Key, Gap),
     /// A config entry changed.
     Config {
-        /// Its kind.
         kind: String,
-        /// Its name.
         name: String,
         /// What was done.
         action: Action,
@@ -142,7 +137,6 @@ pub enum Event {
     },
     /// An ACL entry changed.
     Acl {
-        /// Which.
         id: AclId,
         /// The name of a policy or a role; otherwise empty.
         name: String,
@@ -153,11 +147,8 @@ pub enum Event {
     Node(String, Action),
     /// An instance was registered, changed or deregistered.
     Instance {
-        /// Its node.
         node: String,
-        /// Its id.
         id: String,
-        /// Its service.
         service: String,
         /// What was done.
         action: Action,
@@ -166,9 +157,7 @@ pub enum Event {
     Check(CheckChange),
     /// A session lost a lock that it had not released.
     LockLost {
-        /// The lock.
         key: Key,
-        /// The session.
         session: SessionId,
         /// The session's node.
         node: String,
@@ -176,12 +165,7 @@ pub enum Event {
         cause: LockLoss,
     },
     /// A server became leader.
-    Elected {
-        /// Its name.
-        server: String,
-        /// Its term.
-        term: u64,
-    },
+    Elected { server: String, term: u64 },
     /// A snapshot replaced the state.
     Restored,
     /// The history's settings changed.
@@ -209,11 +193,8 @@ pub enum Gap {
 /// A new status of a check. One that passes when it comes or goes is not recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckChange {
-    /// Its node.
     pub node: String,
-    /// Its id.
     pub id: String,
-    /// Its name.
     pub name: String,
     /// Its service; empty for a check of the node.
     pub service: String,

@@ -49,7 +49,6 @@ pub enum Operation {
 /// A part of the history. None can take room from another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Log {
-    /// Keys.
     Keys,
     /// Config entries, and so intentions.
     Config,
@@ -62,7 +61,6 @@ pub enum Log {
 }
 
 impl Log {
-    /// All logs.
     pub const ALL: [Self; 5] = [Self::Keys, Self::Config, Self::Catalog, Self::Acl, Self::Cluster];
 
     /// Its part of the history's bytes.
@@ -81,7 +79,6 @@ impl Log {
 /// How far back a log reaches: it has the changes after this index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Horizon {
-    /// The index.
     pub index: Index,
     /// Its time, in milliseconds since the Unix epoch.
     pub time_ms: u64,
@@ -90,7 +87,6 @@ pub struct Horizon {
 /// A piece of the history in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
-    /// The settings.
     Settings(Settings),
     /// A log's horizon, and the bytes that were added to it since it was last thinned out.
     Log(Log, Horizon, u64),
@@ -117,7 +113,6 @@ impl History {
         Self { settings: Arc::default(), logs: Log::ALL.map(|_| Queue::starting_at(horizon)) }
     }
 
-    /// Its settings.
     pub fn settings(&self) -> &Settings {
         &self.settings
     }

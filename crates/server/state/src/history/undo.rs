@@ -27,7 +27,6 @@ pub struct UndoPlan {
 /// What taking back a change would do to one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UndoStep {
-    /// The key.
     pub key: Key,
     /// What the command did to it.
     pub action: Action,

@@ -40,7 +40,6 @@ impl State {
         self.acl.tokens.get(&accessor)
     }
 
-    /// The token with this secret.
     pub fn token_by_secret(&self, secret: &SecretDigest) -> Option<&Arc<Token>> {
         self.acl.token_by_secret(secret)
     }
@@ -72,7 +71,6 @@ impl State {
         self.acl.policies.get(&id).filter(|policy| !policy.is_placeholder())
     }
 
-    /// The policy with this name.
     pub fn policy_named(&self, name: &str) -> Option<&Arc<Policy>> {
         self.acl.policy_named(name).filter(|policy| !policy.is_placeholder())
     }
@@ -87,7 +85,6 @@ impl State {
         self.acl.roles.get(&id).filter(|role| !role.is_placeholder())
     }
 
-    /// The role with this name.
     pub fn role_named(&self, name: &str) -> Option<&Arc<Role>> {
         self.acl.role_named(name).filter(|role| !role.is_placeholder())
     }

@@ -30,7 +30,6 @@ impl State {
         self.catalog.nodes.get(&*fold(name))
     }
 
-    /// The node with this id.
     pub fn node_by_id(&self, id: &str) -> Option<&Arc<Node>> {
         let id = fold(id);
         let (key, ()) = self.catalog.node_ids.starting_at(&Lookup([&id, ""])).next()?;

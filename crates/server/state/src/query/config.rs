@@ -5,7 +5,6 @@ use std::sync::Arc;
 use crate::{ConfigEdit, ConfigEntry, Feed, Index, State, Topic};
 
 impl State {
-    /// One config entry.
     pub fn config_entry(&self, kind: &str, name: &str) -> Option<&Arc<ConfigEntry>> {
         self.config.get(kind, name)
     }

@@ -12,7 +12,6 @@ impl State {
         self.federated.member.as_ref()
     }
 
-    /// Its federation.
     pub fn federation(&self) -> Option<&Arc<Federation>> {
         self.federation_member().map(|member| &member.federation)
     }

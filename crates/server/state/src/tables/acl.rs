@@ -29,7 +29,6 @@ pub(crate) struct Acl {
 }
 
 impl Acl {
-    /// The entry with this id.
     pub(crate) fn get(&self, id: &AclId) -> Option<AclEntry> {
         match id {
             AclId::Token(id) => self.tokens.get(id).cloned().map(AclEntry::Token),

@@ -18,7 +18,6 @@ pub(crate) struct Catalog {
     pub(crate) nodes: Table<Name, Arc<Node>>,
     /// By id and name. Two nodes can share an id only if damaged records say so; then the first name counts.
     pub(crate) node_ids: Set<Names<2>>,
-    /// By address and name.
     pub(crate) nodes_by_address: Addresses<Name>,
     /// By node and id.
     pub(crate) services: Table<Names<2>, Arc<Service>>,
@@ -44,7 +43,6 @@ pub(crate) struct Catalog {
 }
 
 impl Catalog {
-    /// The nodes whose id has this prefix, by id.
     pub(crate) fn nodes_by_id_prefix(&self, prefix: &str) -> impl Iterator<Item = &Arc<Node>> + use<'_> {
         let prefix = fold(prefix).into_owned();
         self.node_ids
@@ -150,7 +148,6 @@ impl Catalog {
         self.checks_by_status.insert((check.status, key), ());
     }
 
-    /// Removes a check.
     pub(crate) fn remove_check(&mut self, node: &str, id: &str) {
         let key = Names::new([&fold(node), &fold(id)]);
         if let Some(old) = self.checks.remove(&key) {

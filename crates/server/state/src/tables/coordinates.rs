@@ -10,7 +10,6 @@ use crate::tables::{Lookup, Names, Table, fold};
 pub(crate) struct Coordinates(Table<Names<2>, Arc<NodeCoordinate>>);
 
 impl Coordinates {
-    /// A node's coordinate in a segment.
     pub(crate) fn get(&self, node: &str, segment: &str) -> Option<&Arc<NodeCoordinate>> {
         self.0.get(&Lookup([&fold(node), &fold(segment)]))
     }
@@ -30,7 +29,6 @@ impl Coordinates {
         self.0.insert(Names::new([&fold(&coordinate.node), &fold(&coordinate.segment)]), coordinate);
     }
 
-    /// Removes the coordinate of a node in a segment.
     pub(crate) fn remove(&mut self, node: &str, segment: &str) {
         self.0.remove(&Lookup([&fold(node), &fold(segment)]));
     }

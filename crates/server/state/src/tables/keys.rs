@@ -23,7 +23,6 @@ pub(crate) struct Keys {
 }
 
 impl Keys {
-    /// The entry of a key.
     pub(crate) fn get(&self, key: &Key) -> Option<&Arc<KeyEntry>> {
         self.entries.get(key)
     }
@@ -53,7 +52,6 @@ impl Keys {
         self.entries.iter()
     }
 
-    /// The last key.
     pub(crate) fn last(&self) -> Option<&Key> {
         self.entries.last().map(|(key, _)| key)
     }

@@ -16,7 +16,6 @@ pub(crate) struct Queries {
 }
 
 impl Queries {
-    /// The query with this id.
     pub(crate) fn get(&self, id: Uuid) -> Option<&Arc<PreparedQuery>> {
         self.all.get(&id)
     }
@@ -41,7 +40,6 @@ impl Queries {
         name_of(query).and_then(|name| self.named(&name)).is_some_and(|other| other.id != query.id)
     }
 
-    /// The ids of the queries that a session owns.
     pub(crate) fn owned_by(&self, session: SessionId) -> impl Iterator<Item = Uuid> + use<'_> {
         self.by_session.get(&session).into_iter().flat_map(Set::keys).copied()
     }
@@ -58,7 +56,6 @@ impl Queries {
         self.all.insert(query.id, query);
     }
 
-    /// Removes a query.
     pub(crate) fn remove(&mut self, id: Uuid) -> Option<Arc<PreparedQuery>> {
         let query = self.all.remove(&id)?;
         if let Some(name) = name_of(&query) {

@@ -16,7 +16,6 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    /// The session with this id.
     pub(crate) fn get(&self, id: SessionId) -> Option<&Arc<Session>> {
         self.all.get(&id)
     }
@@ -53,7 +52,6 @@ impl Sessions {
         self.all.insert(id, session);
     }
 
-    /// Removes a session.
     pub(crate) fn remove(&mut self, id: SessionId) -> Option<Arc<Session>> {
         let session = self.all.remove(&id)?;
         let node = fold(&session.node);

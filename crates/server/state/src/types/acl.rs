@@ -132,7 +132,6 @@ pub struct TemplatedPolicy {
 /// A named set of rules.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Policy {
-    /// Its id.
     pub id: Uuid,
     /// Its name, unique regardless of case.
     pub name: String,
@@ -149,7 +148,6 @@ pub struct Policy {
 /// A named set of grants that many tokens can share.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Role {
-    /// Its id.
     pub id: Uuid,
     /// Its name, unique regardless of case.
     pub name: String,
@@ -187,7 +185,6 @@ pub struct AuthMethod {
 /// Says what those who log in with an auth method are granted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct BindingRule {
-    /// Its id.
     pub id: Uuid,
     /// For people to read.
     pub description: String,
@@ -208,20 +205,14 @@ pub struct BindingRule {
 /// Any one entry of the ACL system.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum AclEntry {
-    /// A token.
     Token(Arc<Token>),
-    /// A policy.
     Policy(Arc<Policy>),
-    /// A role.
     Role(Arc<Role>),
-    /// An auth method.
     AuthMethod(Arc<AuthMethod>),
-    /// A binding rule.
     BindingRule(Arc<BindingRule>),
 }
 
 impl AclEntry {
-    /// Its id.
     pub fn id(&self) -> AclId {
         match self {
             Self::Token(token) => AclId::Token(token.accessor),
@@ -309,13 +300,10 @@ impl From<Role> for AclEntry {
 /// Names one entry of the ACL system.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AclId {
-    /// A policy.
     Policy(Uuid),
-    /// A role.
     Role(Uuid),
     /// An auth method, by its name.
     AuthMethod(String),
-    /// A binding rule.
     BindingRule(Uuid),
     /// A token, by its accessor.
     Token(Uuid),

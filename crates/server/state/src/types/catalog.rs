@@ -63,7 +63,6 @@ pub struct Service {
     pub proxy: Part<Proxy>,
     /// How it takes part in the mesh.
     pub connect: Part<Connect>,
-    /// Its named ports.
     pub ports: Part<Vec<NamedPort>>,
     /// Its region and zone.
     pub locality: Part<Locality>,
@@ -178,7 +177,6 @@ impl Default for Weights {
     }
 }
 
-/// The status of a check.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum CheckStatus {
@@ -215,7 +213,6 @@ pub struct Check {
     pub id: String,
     /// A name for people to read.
     pub name: String,
-    /// Its state.
     pub status: CheckStatus,
     /// A description for people to read.
     pub notes: String,

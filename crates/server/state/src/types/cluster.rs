@@ -11,7 +11,6 @@ pub struct NodeCoordinate {
     pub node: String,
     /// The network segment that it belongs to; empty for the default one. A server has one for each segment.
     pub segment: String,
-    /// The coordinate.
     pub coordinate: Coordinate,
     /// The index of the last command that changed it.
     pub modified: Index,

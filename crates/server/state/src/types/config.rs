@@ -17,7 +17,6 @@ pub const MESH_GATEWAY: &str = "mesh-gateway";
 /// Among a gateway's services, this stands for all.
 pub const ALL_SERVICES: &str = "*";
 
-/// A config entry.
 #[derive(Clone, Default, PartialEq, Eq, Hash, derive_more::Debug)]
 pub struct ConfigEntry {
     /// Its kind, such as `service-defaults`.
@@ -48,12 +47,7 @@ pub enum ConfigEdit {
     /// Write it; its stamp is ignored.
     Put(Arc<ConfigEntry>),
     /// Delete it, if it exists.
-    Delete {
-        /// Its kind.
-        kind: String,
-        /// Its name.
-        name: String,
-    },
+    Delete { kind: String, name: String },
 }
 
 impl ConfigEdit {
@@ -71,6 +65,5 @@ impl ConfigEdit {
 pub struct ConfigChange {
     /// The last change to any config entry, as the leader knew it. If that is out of date, nothing changes.
     pub since: Index,
-    /// The edits.
     pub edits: Vec<ConfigEdit>,
 }

@@ -43,7 +43,6 @@ pub struct Federation {
 /// A key prefix that one datacenter writes and all others copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnedPrefix {
-    /// The prefix.
     pub prefix: Key,
     /// The datacenter that writes it.
     pub owner: String,
@@ -117,7 +116,6 @@ impl Federation {
 /// This datacenter as a member of a federation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FederationMember {
-    /// Its name.
     pub datacenter: String,
     /// Differs from that of any other cluster that had this name.
     pub incarnation: Uuid,
@@ -166,7 +164,6 @@ pub struct Cursor {
     pub source: String,
     /// Its [incarnation](FederationMember::incarnation), mixed with an id of the process that answered.
     pub incarnation: Uuid,
-    /// Its index.
     pub index: Index,
     /// Whether a copy of the ACLs includes tokens.
     pub has_tokens: bool,
@@ -186,7 +183,6 @@ pub struct Replica {
 /// Says that the global tokens with an accessor are deleted, up to a time. A later token may have the same accessor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Revocation {
-    /// The accessor.
     pub accessor: Uuid,
     /// When the last of them was created.
     pub created_ns: i64,
@@ -226,7 +222,6 @@ pub enum FederationOperation {
         datacenter: String,
         /// A fresh id, in case a new incarnation begins.
         incarnation: Uuid,
-        /// The federation.
         federation: Arc<Federation>,
     },
     /// Update a copy. An update may be larger than a log entry, so it arrives in steps. Nothing is visible before the
@@ -236,7 +231,6 @@ pub enum FederationOperation {
         feed: Feed,
         /// Counted from 0, which discards an unfinished update.
         step: usize,
-        /// The changes.
         changes: Arc<[Change]>,
         /// Only in the last step.
         end: Option<CopyEnd>,

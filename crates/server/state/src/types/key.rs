@@ -24,7 +24,6 @@ impl Key {
     /// The empty key, which is the prefix of all.
     pub const EMPTY: Self = Self(Repr::Inline { length: 0, bytes: [0; INLINE_BYTES_MAX] });
 
-    /// The key's bytes.
     pub fn as_bytes(&self) -> &[u8] {
         match &self.0 {
             Repr::Inline { length, bytes } => &bytes[..usize::from(*length)],

@@ -12,7 +12,6 @@ pub enum Phase {
     Consul,
     /// Still Consul's, and agents hold requests.
     ToQuorate,
-    /// Quorate's.
     Quorate,
     /// Still Quorate's. This state takes no writes, and agents hold requests.
     ToConsul,

@@ -7,7 +7,6 @@
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-/// What a proxy is for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Proxy {
     /// The service behind it.
@@ -30,7 +29,6 @@ pub struct Connect {
 pub struct NamedPort {
     /// Unique on its instance.
     pub name: String,
-    /// The port.
     pub port: i64,
     /// Whether it is used where no name is given.
     pub is_default: bool,

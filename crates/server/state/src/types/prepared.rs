@@ -6,10 +6,8 @@ use uuid::Uuid;
 
 use super::{Secret, SessionId, Stamp};
 
-/// A prepared query.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct PreparedQuery {
-    /// Its id.
     pub id: Uuid,
     /// Its name, unique regardless of case; may be empty. For a template, the prefix of the names that it answers to.
     pub name: String,
@@ -113,10 +111,7 @@ impl Failover {
 pub struct FailoverTarget {
     /// A peered cluster.
     pub peer: String,
-    /// A datacenter.
     pub datacenter: String,
-    /// A partition.
     pub partition: String,
-    /// A namespace.
     pub namespace: String,
 }

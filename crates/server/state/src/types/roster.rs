@@ -42,14 +42,12 @@ pub struct Roster {
 pub enum JoinRole {
     /// Client agents.
     Client,
-    /// Servers.
     Server,
     /// A new datacenter of this name. It has a roster and a CA of its own.
     Datacenter(String),
 }
 
 impl JoinRole {
-    /// The role of a node.
     pub fn of_node(is_server: bool) -> Self {
         if is_server { Self::Server } else { Self::Client }
     }
@@ -119,12 +117,10 @@ pub struct JoinToken {
     pub uses_left: Option<u32>,
 }
 
-/// A node that has joined.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinedNode {
     /// The id of its credential. It is in its certificates, and is the accessor of its ACL token.
     pub id: Uuid,
-    /// Its name.
     pub name: String,
     /// Whether it is a server, or else a client agent.
     pub is_server: bool,

@@ -7,7 +7,6 @@ use super::{Index, Secret};
 pub struct ServiceCa {
     /// The trust domain, without `.consul`.
     pub cluster_id: String,
-    /// Its configuration.
     pub config: ServiceCaConfig,
     /// The trusted roots.
     pub roots: Vec<ServiceRoot>,

@@ -16,10 +16,8 @@ pub enum SessionBehavior {
     Delete,
 }
 
-/// A session.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Session {
-    /// Its id.
     pub id: SessionId,
     /// A name for people to read; may be empty and need not be unique.
     pub name: String,
@@ -73,7 +71,6 @@ impl Session {
 /// A service's check, as a session refers to it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ServiceCheckReference {
-    /// The check's id.
     pub id: String,
     /// The namespace that the client named, returned unchanged.
     pub namespace: String,

@@ -59,7 +59,6 @@ pub enum Reader {
 }
 
 impl Reader {
-    /// All readers.
     pub fn all() -> impl Iterator<Item = Self> {
         (0..lists().len()).map(Self::Watcher).chain([Self::Subscriber(0), Self::Subscriber(1), Self::Views])
     }

@@ -13,7 +13,6 @@ use crate::wire::fields::{
 
 const LEAVE: u8 = 0;
 const JOIN: u8 = 1;
-/// In [`super::State`].
 pub(super) const STATE: u8 = 2;
 const EVENT: u8 = 3;
 const QUERY: u8 = 4;

@@ -133,15 +133,12 @@ impl KeyAnswer {
 /// A member as another one knows it: the answer to [`Question::Conflict`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamedMember {
-    /// The name.
     pub node: Name,
     /// Where that member is.
     pub address: SocketAddr,
-    /// Its tags.
     pub tags: Tags,
     /// Its condition, if something is known about it.
     pub status: Option<Status>,
-    /// Its versions.
     pub versions: Versions,
 }
 

@@ -28,9 +28,7 @@ pub struct State {
 /// The events of one time. There are several if members fired them without knowing of each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EventsAt {
-    /// Their time.
     pub time: LamportTime,
-    /// The events.
     pub events: Vec<Event>,
 }
 

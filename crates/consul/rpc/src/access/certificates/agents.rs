@@ -26,7 +26,6 @@ const OWN_CA: &str = "the CA for client agents";
 
 /// Asks Consul's servers for an agent's first certificate.
 pub struct Registrar {
-    /// The machine.
     pub host: Host,
     /// How servers are verified.
     pub tls: Arc<Tls>,

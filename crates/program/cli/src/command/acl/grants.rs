@@ -162,7 +162,6 @@ impl Grant for NodeIdentity {}
 
 impl Grant for TemplatedPolicy {}
 
-/// Adds grants to a list.
 pub(super) fn merge<T: Grant>(list: &mut Vec<T>, added: Vec<T>) {
     for grant in added {
         match list.iter_mut().find(|old| grant.replaces(old)) {

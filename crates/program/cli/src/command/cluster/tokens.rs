@@ -18,7 +18,6 @@ pub struct Place {
     pub members: Vec<String>,
     /// The port on which they admit nodes.
     pub server_port: u16,
-    /// Its name.
     pub datacenter: String,
 }
 

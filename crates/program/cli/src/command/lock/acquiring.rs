@@ -106,7 +106,6 @@ impl Holding<'_> {
         if self.limit > 1 { semaphore::is_holder(pair, self.session) } else { pair.session == self.session }
     }
 
-    /// Releases it.
     pub(super) async fn release(&self) -> Result<(), HoldingError> {
         if self.limit > 1 {
             return semaphore::release(self).await;

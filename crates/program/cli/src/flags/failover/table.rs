@@ -3,7 +3,6 @@
 use self::Form::*;
 use self::Verb::*;
 
-/// A command of `failover`.
 #[derive(Debug)]
 pub(crate) struct FailoverCommand {
     pub(crate) name: &'static str,
@@ -75,7 +74,6 @@ pub(crate) enum Form {
     Moved,
     /// The server that a recovery has promoted.
     Successor,
-    /// One field.
     Field(&'static str),
     /// Two fields, with a character between them.
     Pairs(&'static str, char, &'static str),

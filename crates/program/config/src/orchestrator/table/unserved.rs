@@ -3,7 +3,6 @@
 use super::Fate::NoEffect;
 use super::{Kind, Setting, key};
 
-/// All of them.
 pub(super) fn all() -> impl Iterator<Item = Setting> {
     REASONS.iter().flat_map(|(why, names)| names.split_whitespace().map(|name| key(name, Kind::Any, NoEffect(why))))
 }

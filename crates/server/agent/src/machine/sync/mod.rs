@@ -139,9 +139,7 @@ pub struct NodeView {
     pub is_too_large: bool,
     /// The node, if it is registered.
     pub node: Option<Arc<Node>>,
-    /// Its services.
     pub services: Vec<Arc<Service>>,
-    /// Its checks.
     pub checks: Vec<Arc<Check>>,
 }
 

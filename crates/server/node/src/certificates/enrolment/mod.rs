@@ -52,7 +52,6 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// How a client agent gets its certificate.
 pub struct Enrolment {
-    /// The machine.
     pub host: Host,
     /// TLS between nodes, which must verify the name of servers. It presents the certificate.
     pub tls: Arc<Tls>,

@@ -21,9 +21,7 @@ const RETRY: Duration = Duration::from_secs(1);
 /// The roots of a datacenter, as a server reported them.
 #[derive(Debug)]
 pub struct KnownRoots {
-    /// The roots.
     pub roots: ServiceRoots,
-    /// Their index.
     pub index: Index,
     /// How fresh they were when they arrived.
     pub freshness: Freshness,

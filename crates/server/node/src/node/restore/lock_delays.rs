@@ -12,9 +12,7 @@ const DEFAULT_MS: u64 = 15_000;
 /// Keys that had no lock delay after an index. A delay begins with a change of its key.
 #[derive(Debug, Default)]
 pub struct Undelayed {
-    /// The keys.
     pub keys: BTreeSet<Key>,
-    /// The index.
     pub index: Index,
 }
 

@@ -339,7 +339,6 @@ impl Waiter {
         }))
     }
 
-    /// The query.
     pub(crate) fn asked(&self) -> &Asked {
         &self.membership.0.evaluated.asked
     }

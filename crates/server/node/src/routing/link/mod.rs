@@ -85,7 +85,6 @@ pub(crate) struct Context {
 
 /// The link to one datacenter.
 pub struct Link {
-    /// Its name.
     pub datacenter: String,
     pub(crate) context: Arc<Context>,
     pub(crate) endpoint: Endpoint,

@@ -22,7 +22,6 @@ const STEP_MS_MIN: u64 = 1_000;
 /// What this server's clocks show at one moment.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Clocks {
-    /// The monotonic clock.
     pub(crate) monotonic: Instant,
     /// The wall clock, in milliseconds since the Unix epoch.
     pub(crate) wall_ms: u64,
@@ -52,7 +51,6 @@ impl LeaderClock {
     }
 }
 
-/// The clock of one term.
 struct TermClock {
     term: u64,
     /// What this clock showed at `started`.

@@ -171,7 +171,6 @@ impl Inner {
 }
 
 impl Watch {
-    /// What it watches.
     pub(crate) fn topics(&self) -> &[Topic] {
         &self.topics
     }

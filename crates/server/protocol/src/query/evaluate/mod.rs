@@ -22,7 +22,6 @@ use crate::permissions::Permissions;
 /// A query that is ready to be answered repeatedly: its filter is compiled.
 #[derive(Debug)]
 pub struct Evaluator {
-    /// The query.
     pub query: Query,
     filter: Option<Filter>,
     /// Those of a subscription's lists.

@@ -118,7 +118,6 @@ impl Subscription {
         Ok(Self { lists, cursor: None })
     }
 
-    /// The lists.
     pub fn lists(&self) -> &[Query] {
         &self.lists
     }

@@ -21,13 +21,11 @@ pub struct Patch {
 /// Names a row, as it was spelt when the subscriber got it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum RowId {
-    /// A key.
     Key(Key),
     /// An instance of a service.
     Instance {
         /// The name of its node.
         node: String,
-        /// Its id.
         id: String,
     },
 }

@@ -127,7 +127,6 @@ impl Operation {
         self
     }
 
-    /// A header of the request.
     pub(super) fn request_header(mut self, name: &'static str, meaning: &str) -> Self {
         let schema = schema::text();
         let meaning = prose(meaning);

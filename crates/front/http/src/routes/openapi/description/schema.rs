@@ -24,7 +24,6 @@ pub(super) fn optional(name: &'static str, schema: Value, meaning: &str) -> Fiel
     Field { is_required: false, ..field(name, schema, meaning) }
 }
 
-/// A named object.
 pub(super) fn object(name: &str, meaning: &str, fields: impl IntoIterator<Item = Field>) -> Value {
     extended(named(name, described(json!({"type": "object"}), meaning)), fields)
 }

@@ -44,14 +44,12 @@ pub struct Participant<'a> {
     pub(super) server: &'a Server,
     pub(super) cluster: &'a ClusterId,
     pub(super) servers: Servers,
-    /// Its state.
     pub store: &'a Store,
     /// The server as a member of its LAN pool.
     pub lan: &'a Gossip,
 }
 
 impl Participant<'_> {
-    /// Its links.
     pub fn wan(&self) -> &Wan {
         &self.member.wan
     }
