@@ -1,7 +1,7 @@
 //! The one way for a test to do without something that this machine lacks, such as `curl` or IPv6.
 //!
 //! `cargo test` must pass with nothing but Rust and a C compiler, so such a test says that it was skipped. In CI, which
-//! sets the variable `CI`, it fails. Programs that tests need are installed by the step `tests` of `.ci/run`.
+//! sets the variable `CI`, it fails. Programs that tests need are listed in `.ci/environment`.
 
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
