@@ -52,10 +52,10 @@ impl Key {
         key.map_err(|_| KeyringError::KeyLength(bytes.len()))
     }
 
-    /// Reads the form used in configurations, commands and files. White space and a byte order mark are ignored: keys
-    /// are often pasted, or read from a file by a template.
+    /// Reads the form used in configurations, commands and files. White space is ignored: keys are
+    /// often pasted, or read from a file by a template.
     pub fn from_base64(text: &str) -> Result<Self, KeyringError> {
-        let text = text.replace(|c: char| c.is_whitespace() || c == '\u{feff}', "");
+        let text = quorate_base::names::trim(text).replace(char::is_whitespace, "");
         Self::new(&LENIENT.decode(text).map_err(|_| KeyringError::NotBase64)?)
     }
 

@@ -75,7 +75,7 @@ pub fn check_secret(text: &str) -> Result<(), NotASecret> {
     if has_form && !NO_VALUE.iter().any(|word| word.eq_ignore_ascii_case(text)) { Ok(()) } else { Err(NotASecret) }
 }
 
-/// A name without the characters at its ends that nobody can see.
+/// A name or secret without the invisible characters at its ends, which come along when it is pasted or read by a script.
 pub fn trim(name: &str) -> &str {
     name.trim_matches(|it: char| it.is_whitespace() || matches!(it, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}'))
 }

@@ -4,6 +4,8 @@
 use std::io;
 use std::path::Path;
 
+use encoding_rs::UTF_8;
+
 use crate::disk::{Disk, OpenMode};
 
 /// Bytes that are in none of the encodings that [`decode`] reads.
@@ -14,42 +16,44 @@ pub struct EncodingError {
     pub line: usize,
 }
 
-/// Decodes UTF-8, or UTF-16 as Windows PowerShell writes it, and drops the byte order mark. Older encodings such as
-/// Windows-1252 are refused: they can't be told apart, and a wrong guess would change the text.
-pub fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
-    let mut text = match bytes {
-        // Without a mark, the zero in the first character gives UTF-16 away.
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => decode_utf16(bytes, u16::from_le_bytes)?,
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => decode_utf16(bytes, u16::from_be_bytes)?,
-        _ => std::str::from_utf8(bytes).map_err(|error| error_after(&bytes[..error.valid_up_to()]))?.to_owned(),
-    };
-    text.drain(..text.len() - text.trim_start_matches('\u{feff}').len());
-    Ok(text)
-}
-
-fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, EncodingError> {
-    let mut text = String::with_capacity(bytes.len() / 2);
-    let (pairs, rest) = bytes.as_chunks();
-    for character in char::decode_utf16(pairs.iter().copied().map(unit)) {
-        text.push(character.map_err(|_| error_after(text.as_bytes()))?);
+impl From<EncodingError> for io::Error {
+    fn from(error: EncodingError) -> Self {
+        Self::new(io::ErrorKind::InvalidData, error)
     }
-    if rest.is_empty() { Ok(text) } else { Err(error_after(text.as_bytes())) }
 }
 
-fn error_after(valid: &[u8]) -> EncodingError {
-    EncodingError { line: valid.split(|byte| *byte == b'\n').count() }
+/// Decodes UTF-8, or what a byte order mark announces, as the web does. Older encodings such as Windows-1252 are
+/// refused: they can't be told apart, and a wrong guess would change the text.
+pub fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
+    match UTF_8.decode(bytes) {
+        (text, _, false) => Ok(text.into_owned()),
+        (text, _, true) => {
+            let valid = text.chars().take_while(|it| *it != char::REPLACEMENT_CHARACTER);
+            Err(EncodingError { line: 1 + valid.filter(|it| *it == '\n').count() })
+        }
+    }
 }
 
-/// Reads a file, up to `bytes_max`; `None` if there is none. What [`decode`] can't read becomes U+FFFD.
-pub fn read(disk: &dyn Disk, path: &Path, bytes_max: usize) -> io::Result<Option<String>> {
+/// Decodes the file of a different program, which allows any bytes in comments. Those become U+FFFD.
+pub fn decode_foreign(bytes: &[u8]) -> String {
+    UTF_8.decode(bytes).0.into_owned()
+}
+
+/// Reads a file, up to `bytes_max`; `None` if there is none.
+pub fn read_bytes(disk: &dyn Disk, path: &Path, bytes_max: usize) -> io::Result<Option<Vec<u8>>> {
     let file = match disk.open(path, OpenMode::Read) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         file => file?,
     };
     let length = usize::try_from(file.length()?).unwrap_or(usize::MAX).min(bytes_max);
-    let mut text = vec![0; length];
-    file.read_exact_at(&mut text, 0)?;
-    Ok(Some(decode(&text).unwrap_or_else(|_| String::from_utf8_lossy(&text).into_owned())))
+    let mut bytes = vec![0; length];
+    file.read_exact_at(&mut bytes, 0)?;
+    Ok(Some(bytes))
+}
+
+/// Reads and [decodes](decode) a file, up to `bytes_max`; `None` if there is none.
+pub fn read(disk: &dyn Disk, path: &Path, bytes_max: usize) -> io::Result<Option<String>> {
+    Ok(read_bytes(disk, path, bytes_max)?.as_deref().map(decode).transpose()?)
 }
 
 /// Replaces a file in `directory`, which is created if it is missing. After `Ok`, the new text survives a crash.
@@ -73,15 +77,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unicode_is_read_with_and_without_a_byte_order_mark() {
+    fn utf8_is_read_and_whatever_has_a_byte_order_mark() {
         for text in ["", "a", "a\r\né😀"] {
-            for written in [text.to_owned(), format!("\u{feff}{text}")] {
-                let utf16 = |bytes: fn(u16) -> [u8; 2]| written.encode_utf16().flat_map(bytes).collect();
-                for bytes in [written.as_bytes().to_vec(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
-                    assert_eq!(decode(&bytes).as_deref(), Ok(text), "{bytes:?}");
-                }
+            let marked = format!("\u{feff}{text}");
+            let utf16 = |bytes: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
+            for bytes in [text.as_bytes(), marked.as_bytes(), &utf16(u16::to_le_bytes), &utf16(u16::to_be_bytes)] {
+                assert_eq!(decode(bytes).as_deref(), Ok(text), "{bytes:?}");
             }
         }
+    }
+
+    #[test]
+    fn a_damaged_file_is_an_error_and_no_different_text() {
+        let disk = crate::MemoryDisk::default();
+        replace(&disk, Path::new("/data"), "token", "").unwrap();
+        disk.open(Path::new("/data/token"), OpenMode::Replace).unwrap().write_at(b"s\xe9cret", 0).unwrap();
+        assert_eq!(read(&disk, Path::new("/data/token"), 64).unwrap_err().kind(), io::ErrorKind::InvalidData);
     }
 
     #[test]

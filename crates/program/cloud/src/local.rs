@@ -65,7 +65,6 @@ pub(crate) async fn existing(path: PathBuf) -> Option<PathBuf> {
     Host::real().offload(move || path.exists().then_some(path)).await?
 }
 
-/// The text of a file, without a byte order mark.
 pub(crate) async fn read(path: &Path) -> Result<String, Error> {
     let owned = path.to_owned();
     let read = offload(move || {
@@ -74,11 +73,8 @@ pub(crate) async fn read(path: &Path) -> Result<String, Error> {
         if bytes.len() as u64 > FILE_BYTES_MAX {
             return Err(Error::new(format!("it is longer than {FILE_BYTES_MAX} bytes")));
         }
-        if bytes.contains(&0) {
-            return Err(Error::new("it is binary or in UTF-16; save it as UTF-8"));
-        }
         // Credentials are ASCII, so a comment in a different encoding does no harm.
-        Ok(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned())
+        Ok(quorate_base::text_file::decode_foreign(&bytes))
     });
     read.await.map_err(|error| error.about(path.display()))
 }

@@ -3,16 +3,12 @@
 use std::io;
 use std::path::Path;
 
+pub use quorate_base::names::trim;
 use quorate_base::text_file;
-
-/// A value without the white space around it, and without the byte order mark of the file that it was copied from.
-pub fn trim(text: &str) -> &str {
-    text.trim_matches(|character: char| character.is_whitespace() || character == '\u{feff}')
-}
 
 /// The text of a file, in any encoding that [`text_file::decode`] reads.
 pub fn read(path: impl AsRef<Path>) -> io::Result<String> {
-    text_file::decode(&std::fs::read(path)?).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+    Ok(text_file::decode(&std::fs::read(path)?)?)
 }
 
 /// An environment variable without the line end that an env file from Windows leaves; `None` if it is missing or blank.

@@ -52,7 +52,7 @@ pub(super) fn recover(host: &Host, directory: &Path, config: &ConsensusConfig) -
 }
 
 fn parse(text: &str, own: NodeId) -> anyhow::Result<BTreeMap<NodeId, Peer>> {
-    let listed: Vec<Listed> = match quorate_api::go_json::from_slice(text.trim_start_matches('\u{feff}').as_bytes()) {
+    let listed: Vec<Listed> = match quorate_api::go_json::from_slice(text.as_bytes()) {
         Ok(listed) => listed,
         Err(error) => bail!("{error}; the file must look like {EXAMPLE}"),
     };
@@ -105,7 +105,7 @@ mod tests {
             read(r#"[{"id":"ONE","address":"10.1.0.1:8300","non_voter":false},{"id":"TWO","address":"[::2]:8300"}]"#);
         let typed = "\u{feff}[\r\n{\"ID\":\"TWO\\n\",\"Address\":\"[::2]:8300\"},\r\n{\"id\":\"ONE\",\"address\":\"10.1.0.1:8300\"}]\r\n";
         let plain = plain.unwrap();
-        let typed = read(typed).unwrap();
+        let typed = read(&text_file::decode(typed.as_bytes()).unwrap()).unwrap();
         assert_eq!((plain.len(), &plain), (2, &typed));
     }
 

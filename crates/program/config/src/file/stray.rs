@@ -76,7 +76,7 @@ fn is_configuration(path: &Path) -> bool {
     }
     let Ok(bytes) = std::fs::read(path) else { return false };
     // A comment in an older encoding must not hide the rest.
-    let text = text_file::decode(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into_owned());
+    let text = text_file::decode_foreign(&bytes);
     let layer = quorate_hcl::parse_hcl(&text).map(|values| layer::of(path, values)).unwrap_or_default();
     // The rules of an ACL policy have keys such as `service` and `acl` too, but give neither of these.
     let has_settings = layer.entries.iter().any(|entry| !entry.value.is_null()) || !layer.definitions.is_empty();

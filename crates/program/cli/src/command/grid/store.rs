@@ -160,7 +160,7 @@ pub(super) fn text_in(path: &Path, bytes_max: usize) -> Result<String, Failure> 
         if source.take(bytes_max as u64 + 1).read_to_end(&mut bytes)? > bytes_max {
             return Err(std::io::Error::other(format!("it has more than {bytes_max} bytes")));
         }
-        quorate_base::text_file::decode(&bytes).map_err(std::io::Error::other)
+        quorate_base::text_file::decode(&bytes).map_err(std::io::Error::from)
     };
     read().map_err(Failure::of(&format!("Error reading {}", path.display())))
 }

@@ -49,9 +49,7 @@ impl Block<'_, '_> {
         const FILE: &str = "database.credentials_file";
         const PASSWORD: &str = "database.password";
         // Comments may be in any encoding, so only the options that are used must be readable.
-        let decode =
-            |bytes: Vec<u8>| text_file::decode(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into());
-        let file = self.file(FILE).map(decode);
+        let file = self.file(FILE).as_deref().map(text_file::decode_foreign);
         let in_file = |name| {
             let value = client_option(file.as_deref()?, name)?;
             if value.contains(char::REPLACEMENT_CHARACTER) {
