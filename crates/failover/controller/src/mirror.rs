@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use quorate_base::Backoff;
 use quorate_topology::ClusterId;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::{info, warn};
@@ -18,10 +19,8 @@ use crate::publish::Keys;
 
 /// How often keys are written although they have not changed, as in orchestrator.
 const REFRESH: Duration = Duration::from_secs(60);
-/// The pause after a first failure. It doubles with each further one, up to [`RETRY_MAX`].
-const RETRY_FIRST: Duration = Duration::from_millis(250);
-/// The longest pause after a failure: so long may a store that is back still name an old primary.
-const RETRY_MAX: Duration = Duration::from_secs(10);
+/// A store that is back may still name an old primary for the longest pause.
+const BACKOFF: Backoff = Backoff::from_millis(250, 10_000);
 /// How long a write may take. The keys of other clusters wait meanwhile.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most keys of a cluster's former aliases that wait to be deleted. Consul takes 64 operations at once.
@@ -43,7 +42,7 @@ struct Entry {
     stale: Vec<String>,
     /// `None` after a change, which goes before everything else.
     due: Option<Instant>,
-    retry: Duration,
+    backoff: Backoff,
 }
 
 impl Schedule {
@@ -52,12 +51,13 @@ impl Schedule {
         self.0.retain(|id, _| published.contains_key(id));
         let is_in_use = |name: &String| published.values().flatten().any(|(used, _)| used == name);
         for (id, keys) in &published {
-            let new = || Entry { keys: keys.clone(), stale: Vec::new(), due: Some(now), retry: RETRY_FIRST };
+            let new = || Entry { keys: keys.clone(), stale: Vec::new(), due: Some(now), backoff: BACKOFF };
             let entry = self.0.entry(*id).or_insert_with(new);
             if entry.keys != *keys {
                 let old = std::mem::replace(&mut entry.keys, keys.clone());
                 entry.stale.extend(old.into_iter().map(|(name, _)| name));
-                (entry.due, entry.retry) = (None, RETRY_FIRST);
+                entry.due = None;
+                entry.backoff.reset();
             }
             // An alias may have passed to a different cluster.
             entry.stale.retain(|name| !is_in_use(name));
@@ -78,11 +78,12 @@ impl Entry {
 
     fn succeeded(&mut self, now: Instant) {
         self.stale.clear();
-        (self.due, self.retry) = (Some(now + REFRESH), RETRY_FIRST);
+        self.due = Some(now + REFRESH);
+        self.backoff.reset();
     }
 
     fn failed(&mut self, now: Instant) {
-        (self.due, self.retry) = (Some(now + self.retry), RETRY_MAX.min(2 * self.retry));
+        self.due = Some(now + self.backoff.fail());
     }
 }
 
@@ -125,7 +126,7 @@ async fn published(controller: &Controller) -> BTreeMap<ClusterId, Keys> {
     loop {
         match controller.published().await {
             Ok(keys) if controller.node().leads() => return keys,
-            _ => sleep(RETRY_FIRST).await,
+            _ => sleep(BACKOFF.after(0)).await,
         }
     }
 }

@@ -8,6 +8,7 @@
 //! Monotonic time needs no trait of ours: it is `tokio::time`, which the simulator pauses and advances.
 
 pub mod account;
+mod backoff;
 pub mod clients;
 pub mod coordinate;
 pub mod disk;
@@ -33,6 +34,7 @@ pub mod text_file;
 pub mod throttle;
 
 pub use account::Account;
+pub use backoff::Backoff;
 pub use coordinate::Coordinate;
 pub use disk::{Disk, File, OpenMode};
 pub use hex::hex;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_api::client::{Client, Query, RawAnswer};
+use quorate_base::Backoff;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -12,9 +13,9 @@ use crate::error::{Error, within};
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a blocking query waits, and so how late a silently broken connection is noticed.
 const WAIT: Duration = Duration::from_secs(60);
-/// The least time between two queries of a watch. After errors it doubles up to the maximum.
-const PAUSE_MIN: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// The least time between two queries of a watch.
+const INTERVAL_MIN: Duration = Duration::from_millis(100);
+const BACKOFF: Backoff = Backoff::from_millis(200, 5_000);
 
 /// A string; empty if it is missing.
 pub(crate) fn text(value: &Value) -> &str {
@@ -57,7 +58,7 @@ pub(crate) async fn follow(client: &Client, path: &str, changed: &(dyn Fn(&Value
     let fresh = Query { wait: Some(WAIT), ..Query::default() };
     let mut query = fresh.clone();
     let mut last = None;
-    let mut pause = PAUSE_MIN;
+    let mut backoff = BACKOFF;
     loop {
         let asked_at = Instant::now();
         let answer = within(WAIT + ANSWER_TIMEOUT, client.raw_get(path, &[], &query)).await.and_then(|answer| {
@@ -73,11 +74,13 @@ pub(crate) async fn follow(client: &Client, path: &str, changed: &(dyn Fn(&Value
                 {
                     tracing::error!(path, %error, "Ignoring an unusable answer from the agent");
                 }
-                (last, pause) = (Some(value), PAUSE_MIN);
-                sleep_until(asked_at + PAUSE_MIN).await;
+                last = Some(value);
+                backoff.reset();
+                sleep_until(asked_at + INTERVAL_MIN).await;
             }
             Err(error) => {
-                (query, pause) = (fresh.clone(), PAUSE_MAX.min(pause * 2));
+                query = fresh.clone();
+                let pause = backoff.fail();
                 tracing::warn!(path, %error, retry_in = ?pause, "Request to the agent failed");
                 sleep(pause).await;
             }

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_base::Host;
+use quorate_base::{Backoff, Host};
 use quorate_cloud::Environment;
 use quorate_cloud::join::{Machine, Query};
 use quorate_node::Discovery;
@@ -29,7 +29,6 @@ pub(super) enum Port {
 struct Cloud {
     query: Query,
     port: Port,
-    retry_interval: Duration,
     /// Locked during a lookup, so that callers share it.
     cache: Mutex<Cache>,
 }
@@ -37,13 +36,17 @@ struct Cloud {
 struct Cache {
     outcome: Result<Vec<SocketAddr>, String>,
     expires: Instant,
-    next_pause: Duration,
+    backoff: Backoff,
 }
 
 pub(super) fn discovery(queries: &[Query], port: Port, retry_interval: Duration) -> Vec<Arc<dyn Discovery>> {
     let cloud = |query: &Query| -> Arc<dyn Discovery> {
-        let cache = Mutex::new(Cache { outcome: Ok(Vec::new()), expires: Instant::now(), next_pause: PAUSE_MIN });
-        Arc::new(Cloud { query: query.clone(), port, retry_interval, cache })
+        let cache = Mutex::new(Cache {
+            outcome: Ok(Vec::new()),
+            expires: Instant::now(),
+            backoff: Backoff::new(PAUSE_MIN, retry_interval),
+        });
+        Arc::new(Cloud { query: query.clone(), port, cache })
     };
     queries.iter().map(cloud).collect()
 }
@@ -75,8 +78,8 @@ impl Cloud {
             let addresses = Vec::from_iter(addresses.iter().map(SocketAddr::to_string)).join(" ");
             tracing::info!(entry = self.name(), addresses, "discovered machines");
         }
-        let pause = cache.next_pause.min(self.retry_interval);
-        *cache = Cache { outcome, expires: Instant::now() + pause.max(retry_after), next_pause: pause * 2 };
+        cache.expires = Instant::now() + cache.backoff.fail().max(retry_after);
+        cache.outcome = outcome;
     }
 
     fn choose(&self, mut machines: Vec<Machine>) -> Vec<SocketAddr> {

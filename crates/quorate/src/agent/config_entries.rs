@@ -3,16 +3,13 @@
 //! An entry that is refused is tried again, since it may depend on a later one or on an upgrade of the other servers.
 //! It never keeps the server from leading.
 
-use std::time::Duration;
-
+use quorate_base::Backoff;
 use quorate_mesh::{ConfigRequest, Entry};
 use quorate_node::Handle;
 use quorate_protocol::{Caller, Request};
 use tracing::warn;
 
-/// The pause between attempts doubles from the first to the second.
-const RETRY_MIN: Duration = Duration::from_millis(250);
-const RETRY_MAX: Duration = Duration::from_mins(1);
+const BACKOFF: Backoff = Backoff::from_millis(250, 60_000);
 
 /// Runs until the node stops.
 pub(super) async fn bootstrap(node: Handle, entries: Vec<Entry>) {
@@ -34,7 +31,7 @@ pub(super) async fn bootstrap(node: Handle, entries: Vec<Entry>) {
 
 async fn create_all(node: &Handle, entries: &[Entry]) {
     let mut missing = Vec::from_iter(entries);
-    let mut pause = RETRY_MIN;
+    let mut backoff = BACKOFF;
     while !missing.is_empty() && node.primary_datacenter() == node.datacenter() {
         let mut failures = Vec::new();
         for entry in &missing {
@@ -45,11 +42,10 @@ async fn create_all(node: &Handle, entries: &[Entry]) {
         }
         if failures.len() == missing.len() {
             // The first attempt may come before a new cluster is ready.
-            for (entry, error) in failures.iter().filter(|_| pause > RETRY_MIN) {
+            for (entry, error) in failures.iter().filter(|_| backoff.failures() > 0) {
                 warn!(?entry, %error, "cannot create an entry of config_entries.bootstrap; retrying");
             }
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(RETRY_MAX);
+            backoff.wait().await;
         }
         missing = failures.into_iter().map(|(entry, _)| entry).collect();
     }

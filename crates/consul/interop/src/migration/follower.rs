@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_base::Host;
+use quorate_base::{Backoff, Host};
 use quorate_gossip::Gossip;
 use quorate_node::extension::{Connections, Internals, Started};
 use quorate_protocol::migration::{MigrationReply, MigrationRequest, Report};
@@ -21,10 +21,8 @@ use crate::lan::handed_back::{self, HandedBack};
 use crate::members::live_successors;
 use crate::route::{ConsulRoute, Position};
 
-/// The first pause after a failure. Requests may be held meanwhile.
-const PAUSE_MIN: Duration = Duration::from_millis(20);
-/// The longest pause.
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// It starts short, because requests may be held meanwhile.
+const BACKOFF: Backoff = Backoff::from_millis(20, 1_000);
 /// How long a call may take beyond its wait.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -84,7 +82,7 @@ impl Follower {
     }
 
     async fn keep_asking(mut self) {
-        let mut pause = PAUSE_MIN;
+        let mut backoff = BACKOFF;
         let mut is_reported = false;
         while !self.is_finished {
             // Empty servers don't know Consul's CA yet, and might refuse this agent's certificate.
@@ -99,15 +97,15 @@ impl Follower {
                 None => self.step().await,
             };
             let Err(problem) = stepped else {
-                (pause, is_reported) = (PAUSE_MIN, false);
+                backoff.reset();
+                is_reported = false;
                 continue;
             };
-            if pause == PAUSE_MAX && !std::mem::replace(&mut is_reported, true) {
+            if backoff.is_at_max() && !std::mem::replace(&mut is_reported, true) {
                 warn!(problem, "this agent can't follow the migration, and keeps using the same servers");
             }
             self.seen = None;
-            sleep(pause).await;
-            pause = PAUSE_MAX.min(pause * 2);
+            backoff.wait().await;
         }
         info!("the migration is finished");
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_archive::structs::{field, read_policy, read_role, read_token};
+use quorate_base::Backoff;
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Consistency, Delta, FederationReply, Pull, Refusal, Reply};
 use quorate_state::{ANONYMOUS_SECRET, ANONYMOUS_TOKEN, AclEntry, AclId, Change, Grants, Policy, Record, Token};
@@ -17,9 +18,9 @@ use crate::error::Error;
 use crate::fields::Fields;
 use crate::message::QueryMeta;
 
-/// The pauses between looks at the indexes grow from the first to the second. Blocking queries would cost more: each
-/// returns a whole list, changed or not, and none can be cancelled.
-const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(400)];
+/// How often the indexes are polled. Blocking queries would cost more: each returns a whole list, changed or not, and
+/// none can be cancelled.
+const POLLING: Backoff = Backoff::from_millis(50, 400);
 
 /// How many entries are asked for at once.
 const BATCH_MAX: usize = 2_048;
@@ -32,7 +33,7 @@ const REDACTED: &str = "<hidden>";
 
 pub(super) async fn pull(call: &Call, pull: &Pull) -> Result<Delta, Error> {
     let deadline = Instant::now() + pull.wait;
-    let mut pause = PAUSES[0];
+    let mut polling = POLLING;
     loop {
         let mut delta = version(call).await?.delta(call, pull);
         if delta.is_full {
@@ -41,8 +42,7 @@ pub(super) async fn pull(call: &Call, pull: &Pull) -> Result<Delta, Error> {
         if delta.is_full || Instant::now() >= deadline {
             return Ok(delta);
         }
-        sleep(pause).await;
-        pause = PAUSES[1].min(pause * 2);
+        polling.wait().await;
     }
 }
 

@@ -9,8 +9,8 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
+use quorate_base::{Backoff, Host};
 use quorate_node::Handle;
 use quorate_protocol::{Caller, ConfigQuery, Denial, Permissions, Refusal, Wait};
 use quorate_state::Index;
@@ -34,9 +34,7 @@ const WAIT: Duration = Duration::from_mins(10);
 const WAIT_AT_CONSUL: Duration = Duration::from_mins(1);
 /// The least time between two queries. Changes within it are sent together.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
-/// The pauses after failures grow from the first to the second.
-const RETRY_MIN: Duration = Duration::from_millis(250);
-const RETRY_MAX: Duration = Duration::from_secs(5);
+const BACKOFF: Backoff = Backoff::from_millis(250, 5_000);
 /// How often prepared queries and the list of datacenters are read, since they can't wait for a change.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -147,7 +145,7 @@ impl Followed {
     async fn follow(&self, (readers, input): &Key, known: &watch::Sender<Known>) {
         let mut seen = None;
         let mut lender = Weak::new();
-        let mut retry = RETRY_MIN;
+        let mut backoff = BACKOFF;
         loop {
             let began = Instant::now();
             let at_most = if self.node.uses_consul_servers() { WAIT_AT_CONSUL } else { WAIT };
@@ -165,15 +163,14 @@ impl Followed {
             // After a failure the cluster may be a rebuilt one, with smaller indices.
             let before = std::mem::replace(&mut seen, index);
             if index.is_none() {
-                sleep(self.host.random.jittered(retry)).await;
-                retry = RETRY_MAX.min(retry * 2);
+                sleep(self.host.random.jittered(backoff.fail())).await;
                 continue;
             }
-            retry = RETRY_MIN;
+            backoff.reset();
             let pause = match input {
                 Input::Prepared { .. } | Input::Datacenters => POLL_INTERVAL,
                 // A server that is stopping answers without waiting.
-                _ if index == before => RETRY_MIN,
+                _ if index == before => BACKOFF.after(0),
                 _ => PAUSE_MIN,
             };
             sleep_until(began + pause).await;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_base::Backoff;
 use quorate_protocol::Refusal;
 use tokio::sync::oneshot;
 
@@ -10,9 +11,7 @@ use crate::definition::{ServiceDefinition, Sidecar};
 use crate::error::{AgentError, DefinitionError};
 use crate::machine::{DefaultsQuery, Id, Machine};
 
-/// A query that has failed is repeated after the first time. The delay doubles up to the second.
-const RETRY_MIN: Duration = Duration::from_millis(250);
-const RETRY_MAX: Duration = Duration::from_secs(30);
+const BACKOFF: Backoff = Backoff::from_millis(250, 30_000);
 
 /// How long a registration waits for its defaults. Agents accept registrations even without servers.
 const DEFAULTS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -54,7 +53,7 @@ impl Agent {
     /// Asks the servers whether they have a mesh, while configuration files have sidecars that wait for one.
     pub(super) async fn watch_for_mesh(self) {
         let mut changes = self.changes();
-        let mut delay = RETRY_MIN;
+        let mut backoff = BACKOFF;
         let mut has_warned = false;
         while !self.look(Machine::has_mesh) {
             if !self.look(Machine::awaits_mesh) {
@@ -64,7 +63,7 @@ impl Agent {
                 if refusal == Refusal::ConnectDisabled && !std::mem::replace(&mut has_warned, true) {
                     tracing::warn!("services are registered without their proxies: {NO_MESH}");
                 }
-                back_off(&mut delay).await;
+                backoff.wait().await;
             }
         }
     }
@@ -96,30 +95,27 @@ impl Agent {
 
     async fn follow_defaults(&self, run: u64, id: &str, query: &DefaultsQuery) {
         let mut seen = 0;
-        let mut delay = RETRY_MIN;
+        let mut backoff = BACKOFF;
         let mut has_warned = false;
         loop {
             match self.inner.catalog.defaults(query, seen).await {
                 Ok((index, defaults)) => {
                     self.act(|machine, _| machine.set_defaults(run, id, defaults));
-                    (seen, delay, has_warned) = (index.max(1), RETRY_MIN, false);
+                    seen = index.max(1);
+                    has_warned = false;
+                    backoff.reset();
                 }
                 Err(error) => {
                     seen = 0;
                     // Short failures are normal while the agent joins, or the servers elect.
-                    let lasts = delay == RETRY_MAX && error != Refusal::ConnectDisabled;
+                    let lasts = backoff.is_at_max() && error != Refusal::ConnectDisabled;
                     if lasts && !std::mem::replace(&mut has_warned, true) {
                         tracing::warn!(service = id, %error, "the central defaults of a proxy can't be read");
                     }
                 }
             }
             // Also after an answer: a server that is stopping answers without waiting.
-            back_off(&mut delay).await;
+            backoff.wait().await;
         }
     }
-}
-
-async fn back_off(delay: &mut Duration) {
-    tokio::time::sleep(*delay).await;
-    *delay = RETRY_MAX.min(*delay * 2);
 }

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use quorate_base::Backoff;
 use quorate_protocol::{Caller, Delta, Pull, Refusal, ReplicationStatus, Update, calls};
 use quorate_state::{
     ANONYMOUS_TOKEN, Change, Cursor, FederationOperation, Feed, Index, Operation, Response, Revocation, State, Topic,
@@ -18,8 +19,8 @@ use crate::routing::pages::{PAGE_BYTES, take_page};
 /// How long a pull waits for a change. After a failure, the lag is too high by this much at most.
 const PULL_WAIT: Duration = Duration::from_secs(5);
 
-/// Failed rounds back off from the first to the second. News from a link, a new token or consent end a pause.
-const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_secs(10)];
+/// For failed rounds. News from a link, a new token or consent end a pause.
+const BACKOFF: Backoff = Backoff::from_millis(50, 10_000);
 
 /// How often the log repeats that replication fails.
 const REMINDER: Duration = Duration::from_secs(60);
@@ -83,8 +84,9 @@ impl Replicator<'_> {
 
     /// Tries until a round succeeds.
     pub(super) async fn catch_up(&mut self) {
-        let mut pause = PAUSES[0];
+        let mut backoff = BACKOFF;
         loop {
+            let pause = backoff.fail();
             let mut tokens = self.node.acl.tokens.changes();
             let mut news = self.node.wan().ok().map(|wan| wan.news());
             let tried_at = self.node.store.published().index().max(1);
@@ -101,10 +103,9 @@ impl Replicator<'_> {
                 biased;
                 () = self.progress.accepted() => {}
                 Ok(()) = tokens.changed() => {}
-                Some(()) = async { news.as_mut()?.changed().await.ok() } => sleep(PAUSES[0]).await,
+                Some(()) = async { news.as_mut()?.changed().await.ok() } => sleep(BACKOFF.after(0)).await,
                 () = sleep(pause) => {}
             }
-            pause = PAUSES[1].min(pause * 2);
             self.wait_if_held(tried_at).await;
         }
     }

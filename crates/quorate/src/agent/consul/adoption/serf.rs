@@ -14,7 +14,8 @@ const FILE_BYTES_MAX: usize = 16 << 20;
 
 pub(super) fn read(host: &Host, directory: &Path) -> anyhow::Result<SerfSnapshot> {
     let path = serf_snapshot(directory);
-    let bytes = text_file::read_bytes(&*host.disk, &path, FILE_BYTES_MAX).with_context(|| path.display().to_string())?;
+    let bytes =
+        text_file::read_bytes(&*host.disk, &path, FILE_BYTES_MAX).with_context(|| path.display().to_string())?;
     Ok(SerfSnapshot(text_file::decode_foreign(&bytes.unwrap_or_default())))
 }
 

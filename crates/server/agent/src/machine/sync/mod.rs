@@ -17,14 +17,13 @@ mod steps;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_base::Backoff;
 use quorate_state::{Check, Deregistration, Index, Node, Registration, Secret};
 
 use super::backlog::Backlog;
 use super::*;
 
-/// The first and the longest pause after a failure, in milliseconds.
-const PAUSE_MS_MIN: u64 = 500;
-const PAUSE_MS_MAX: u64 = 30_000;
+const BACKOFF: Backoff = Backoff::from_millis(500, 30_000);
 
 /// How many consecutive failures (about 15 s) trigger a warning.
 const FAILURES_BEFORE_WARNING: u32 = 6;
@@ -227,7 +226,7 @@ impl Machine {
 
     fn pause(&mut self, now: u64, reason: &str) {
         if !self.sync.is_pausing {
-            let pause = (PAUSE_MS_MIN << self.sync.failures.min(10)).min(PAUSE_MS_MAX);
+            let pause = BACKOFF.after(self.sync.failures).as_millis() as u64;
             self.sync.failures = self.sync.failures.saturating_add(1);
             if self.sync.failures == FAILURES_BEFORE_WARNING {
                 tracing::warn!(

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use quorate_base::Backoff;
 use quorate_ca::{Error, Key, KeyKind, Settings, primary, secondary, signing_certificate};
 use quorate_consensus::BoxFuture;
 use quorate_protocol::{Ask, Consistency, LocalKey, Query, Refusal, ServiceRoots, Wait, calls};
@@ -13,9 +14,7 @@ use tracing::warn;
 use super::{CREATION_WAIT, ServiceIssuer, refused};
 use crate::leader::{Duty, Leader};
 
-/// The pauses after failures grow from the first to the second.
-const RETRY_MIN: Duration = Duration::from_millis(50);
-const RETRY_MAX: Duration = Duration::from_secs(5);
+const BACKOFF: Backoff = Backoff::from_millis(50, 5_000);
 /// The longest pause between two rounds, and the shortest between two warnings.
 const INTERVAL_MAX: Duration = Duration::from_mins(5);
 /// The rounds in the life of a certificate, at least. A root is renewed in its last tenth.
@@ -32,20 +31,19 @@ impl Duty for ServiceIssuer {
                 warn!(?settings, "connect.ca_config is ignored once the CA exists; use quorate connect ca set-config");
             }
             // A new server needs a moment to find the primary.
-            let mut retry = RETRY_MIN;
+            let mut backoff = BACKOFF;
             let mut quiet_until = Instant::now() + CREATION_WAIT;
             let mut unsigned = None;
             loop {
                 let Err(error) = self.round(leader.term(), &mut unsigned).await else {
-                    retry = RETRY_MIN;
+                    backoff.reset();
                     continue;
                 };
                 if Instant::now() >= quiet_until {
                     warn!(%error, "the services' CA can't be created or renewed; retrying");
                     quiet_until = Instant::now() + INTERVAL_MAX;
                 }
-                sleep(retry).await;
-                retry = RETRY_MAX.min(retry * 2);
+                backoff.wait().await;
             }
         })
     }

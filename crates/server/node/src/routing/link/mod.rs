@@ -13,9 +13,9 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use quorate_base::Host;
 use quorate_base::metrics::{Counter, Gauge, MetricName, Registry};
 use quorate_base::panics::OrAbort as _;
+use quorate_base::{Backoff, Host};
 use quorate_peer::{Call, CallError, Endpoint, Target};
 use quorate_protocol::{Heartbeat, LinkState, LinkStatus, Refusal, calls, message};
 use quorate_state::{Federation, Format};
@@ -40,8 +40,8 @@ const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(15);
 /// After a server without a leader has answered, the others have this long to do better.
 const GRACE: Duration = Duration::from_millis(100);
 
-/// Searches back off from the first to the second.
-const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_secs(1)];
+/// The time from one search for a server to the next.
+const BACKOFF: Backoff = Backoff::from_millis(50, 1_000);
 
 /// The round trip is the shortest of this many. Longer ones measure load, not distance.
 const SAMPLES: usize = 16;
@@ -272,7 +272,7 @@ impl Link {
     }
 
     async fn run(&self) {
-        let mut pause = PAUSES[0];
+        let mut backoff = BACKOFF;
         let mut was_up = None;
         loop {
             let searched = Instant::now();
@@ -285,15 +285,15 @@ impl Link {
             if was_up.replace(found.is_ok()) != Some(found.is_ok()) {
                 self.report(found.as_ref().err());
             }
-            pause = if found.is_ok() { PAUSES[0] } else { PAUSES[1].min(pause * 2) };
             if let Ok(server) = found {
+                backoff.reset();
                 tokio::select! {
                     biased;
                     () = self.doubts.notified() => {}
                     () = self.stay_with(&server) => {}
                 }
             }
-            sleep_until(searched + pause).await;
+            sleep_until(searched + backoff.fail()).await;
         }
     }
 

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_base::Host;
+use quorate_base::{Backoff, Host};
 use quorate_gossip::{Gossip, Settings};
 use quorate_protocol::tags::{FEDERATION, JOINING, Tags};
 use quorate_state::{Federation, Migration, Topic};
@@ -219,7 +219,7 @@ impl WanMember {
         const PAUSE_MIN: Duration = Duration::from_millis(250);
         let started = Instant::now();
         let mut news = self.wan.news();
-        let mut pause = PAUSE_MIN;
+        let mut backoff = Backoff::new(PAUSE_MIN, FLOOD_INTERVAL);
         loop {
             if self.wan.forget(|_| started.elapsed() > self.reconnect_timeout) {
                 self.wan.refresh().await;
@@ -234,8 +234,9 @@ impl WanMember {
                 lost.map(|member| member.address.to_string()).chain(self.wan.absent()).collect();
             join_once(&self.host, &self.wan.gossip(), &addresses).await;
             sleep(PAUSE_MIN).await;
-            pause =
-                if timeout(pause, news.changed()).await.is_ok() { PAUSE_MIN } else { FLOOD_INTERVAL.min(pause * 2) };
+            if timeout(backoff.fail(), news.changed()).await.is_ok() {
+                backoff.reset();
+            }
         }
     }
 
@@ -278,9 +279,9 @@ impl WanMember {
     }
 
     async fn keep_joining(&self) {
-        let mut pause = LOOK;
+        let mut backoff = Backoff::new(LOOK, self.joining.interval);
         loop {
-            sleep(pause).await;
+            backoff.wait().await;
             if let Err(error) = join(&self.host, &self.wan.gossip(), &self.joining).await {
                 return tracing::error!(%error, "gave up on joining the WAN pool (retry_max_wan); use quorate join -wan");
             }
@@ -288,7 +289,6 @@ impl WanMember {
                 self.is_joining.send_if_modified(std::mem::take);
                 sleep(self.joining.interval).await;
             }
-            pause = self.joining.interval.min(pause * 2);
         }
     }
 
