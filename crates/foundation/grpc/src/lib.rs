@@ -4,10 +4,17 @@
 //! | compressed: u8 | length: u32, big-endian | message |
 //! ```
 //!
-//! There is no I/O here, so callers may use `h2` or `hyper`. Compression is not supported.
+//! The functions here do no I/O, so a client may use them with `hyper`. [`Connection`] and [`Call`] are the server that
+//! xDS and Consul's subscriptions share. Compression is not supported.
+
+mod call;
+mod connection;
 
 use http::{HeaderMap, HeaderValue};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
+pub use self::call::{Arrivals, Call, Status};
+pub use self::connection::{Connection, Limits};
 
 /// The `content-type` of requests and responses.
 pub const CONTENT_TYPE: &str = "application/grpc";

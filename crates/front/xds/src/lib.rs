@@ -7,7 +7,7 @@
 //! | `schema`, `resources` | JSON becomes protobuf, once for all streams that need the same |
 //! | `delta`, `world` | pure machines that decide what a client gets next, one for each variant of the protocol |
 //! | `follow` | keeps inputs current, with blocking queries that streams share |
-//! | `wire`, `call`, `streams`, `server` | the messages, one call of gRPC, its permission and its loop, and connections |
+//! | `wire`, `streams`, `server` | the messages, a call's permission and its loop, and connections |
 //!
 //! **Invariants**
 //! - A stream gets only what its own token may read, and lasts only while that may write its service. A client agent
@@ -15,7 +15,6 @@
 //! - An input that can't be read changes nothing that a proxy already has.
 //! - Every way into a service passes `plan::guard`, in its sidecar or a terminating gateway, except the paths that its registration exposes.
 
-mod call;
 mod delta;
 mod follow;
 mod inputs;

@@ -1,31 +1,25 @@
 //! Connections. Envoy makes one call on each. A gRPC program makes one for each service that it calls, and some of gRPC's
 //! libraries put them all on one connection.
 
-use std::future::poll_fn;
 use std::io;
-use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use h2::server::{Builder, Connection};
-use h2::{Ping, PingPong};
 use quorate_agent::{Agent, EnvoyStatus};
 use quorate_base::Host;
 use quorate_base::metrics::Registry;
 use quorate_base::network::Stream;
 use quorate_base::panics::{OrAbort as _, contain};
-use quorate_grpc::Code;
+use quorate_grpc::{Arrivals, Call, Code, Connection, Limits, Status};
 use quorate_node::Handle;
 use quorate_protocol::BoxFuture;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 use tracing::{debug, warn};
 
-use crate::call::{ARRIVING_BYTES_MAX, Call, Status};
 use crate::follow::Followed;
 use crate::plan::Site;
 use crate::resources::Encoder;
@@ -35,18 +29,17 @@ use crate::streams::{self, Programs, Shared};
 const CONNECTION_CALLS_MAX: usize = 256;
 /// How many calls all connections may have besides their first. So no program can take the place of an Envoy.
 const FURTHER_CALLS_MAX: usize = 16_384;
-/// The limit in HTTP/2. A client that reaches it waits in silence, so it is higher than ours, which gets it an error.
-const HTTP2_STREAMS_MAX: u32 = 2 * CONNECTION_CALLS_MAX as u32;
+const LIMITS: Limits = Limits {
+    // Higher than our own limit, at which a client gets an error.
+    streams_max: 2 * CONNECTION_CALLS_MAX as u32,
+    // A token, and what gRPC adds.
+    headers_bytes_max: 8 << 10,
+    send_buffer_bytes: 16 << 10,
+};
 /// How long a client may take for its handshakes, and how long a connection may be without a call.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the client may then take to close it.
 const CLOSING_TIMEOUT: Duration = Duration::from_secs(1);
-/// How often it must show that it is still there, and how soon.
-const PING_INTERVAL: Duration = Duration::from_secs(30);
-/// The longest headers: a token, and what gRPC adds.
-const HEADERS_BYTES_MAX: u32 = 8 << 10;
-/// How much may wait for the socket before the next response is held back.
-const SEND_BUFFER_BYTES: usize = 16 << 10;
 /// Clients that are refused come back every few seconds, so the log has one line in this time.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -62,7 +55,7 @@ struct Inner {
     connections: Arc<Semaphore>,
     connections_max: usize,
     further_calls: Arc<Semaphore>,
-    arriving: Arc<Semaphore>,
+    arrivals: Arrivals,
     calls: AtomicU64,
     quiet_until: Mutex<Instant>,
 }
@@ -86,7 +79,7 @@ impl Server {
             connections: Arc::new(Semaphore::new(connections_max)),
             connections_max,
             further_calls: Arc::new(Semaphore::new(FURTHER_CALLS_MAX)),
-            arriving: Arc::new(Semaphore::new(ARRIVING_BYTES_MAX)),
+            arrivals: Arrivals::default(),
             calls: AtomicU64::new(0),
             quiet_until: Mutex::new(Instant::now()),
         });
@@ -132,8 +125,8 @@ impl Server {
 impl Inner {
     async fn serve(&self, opening: BoxFuture<'static, io::Result<Socket>>) -> io::Result<()> {
         let mut idle_until = Instant::now() + IDLE_TIMEOUT;
-        let mut connection = timeout(IDLE_TIMEOUT, Box::pin(open(opening))).await??;
-        let mut pings = pin!(keep_alive(connection.ping_pong().ok_or(io::ErrorKind::Unsupported)?));
+        let handshake = async { Connection::handshake(opening.await?, &LIMITS, self.arrivals.clone()).await };
+        let mut connection = timeout(IDLE_TIMEOUT, Box::pin(handshake)).await??;
         let mut calls = FuturesUnordered::new();
         loop {
             tokio::select! {
@@ -141,20 +134,16 @@ impl Inner {
                 biased;
                 Some(()) = calls.next() => idle_until = Instant::now() + IDLE_TIMEOUT,
                 accepted = connection.accept() => {
-                    let Some((request, respond)) = accepted.transpose().map_err(io::Error::other)? else { return Ok(()) };
-                    // This fails if the client has cancelled the call already.
-                    let Ok(mut call) = Call::open(request, respond, self.arriving.clone()) else { continue };
+                    let Some(call) = accepted? else { return Ok(()) };
                     match self.admit(calls.len()) {
                         Ok(permit) => calls.push(self.answer(call, permit)),
-                        Err(status) => self.end(&mut call, &status),
+                        Err(status) => self.end(call, &status),
                     }
                 }
-                ended = &mut pings => return ended,
                 () = sleep_until(idle_until), if calls.is_empty() => break,
             }
         }
-        connection.graceful_shutdown();
-        timeout(CLOSING_TIMEOUT, poll_fn(|context| connection.poll_closed(context))).await?.map_err(io::Error::other)
+        timeout(CLOSING_TIMEOUT, Box::pin(connection.close())).await?
     }
 
     /// Makes room for a call on a connection that has `open` others. The first needs no permit.
@@ -173,10 +162,10 @@ impl Inner {
     async fn answer(&self, mut call: Call, _permit: Option<OwnedSemaphorePermit>) {
         let number = self.calls.fetch_add(1, Ordering::Relaxed);
         let status = streams::serve(&self.shared, &mut call, number).await;
-        self.end(&mut call, &status);
+        self.end(call, &status);
     }
 
-    fn end(&self, call: &mut Call, status: &Status) {
+    fn end(&self, call: Call, status: &Status) {
         if status.code != Code::Cancelled {
             self.warn(&status.reason);
         }
@@ -190,22 +179,5 @@ impl Inner {
             *quiet_until = now + WARNING_INTERVAL;
             warn!(reason, "an xDS client was refused");
         }
-    }
-}
-
-async fn open(opening: BoxFuture<'static, io::Result<Socket>>) -> io::Result<Connection<Socket, Bytes>> {
-    let socket = opening.await?;
-    let handshake = Builder::new()
-        .max_concurrent_streams(HTTP2_STREAMS_MAX)
-        .max_header_list_size(HEADERS_BYTES_MAX)
-        .max_send_buffer_size(SEND_BUFFER_BYTES)
-        .handshake(socket);
-    handshake.await.map_err(io::Error::other)
-}
-
-async fn keep_alive(mut pings: PingPong) -> io::Result<()> {
-    loop {
-        sleep(PING_INTERVAL).await;
-        timeout(PING_INTERVAL, pings.ping(Ping::opaque())).await?.map_err(io::Error::other)?;
     }
 }

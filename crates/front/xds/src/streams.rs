@@ -10,15 +10,14 @@ use std::time::Duration;
 
 use quorate_agent::{Agent, EnvoyStatus};
 use quorate_base::panics::OrAbort as _;
-use quorate_grpc::Code;
+use quorate_grpc::{Call, Code, Status};
 use quorate_node::Handle;
-use quorate_protocol::{Access, Caller, Permissions, Refusal, Resource};
+use quorate_protocol::{Access, Caller, Denial, Permissions, Refusal, Resource};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{debug, warn};
 
 use self::feed::Feed;
 pub(crate) use self::program::Programs;
-use crate::call::{Call, Status};
 use crate::delta::{Delta, TooManyNames};
 use crate::follow::{Followed, Token};
 use crate::plan::{self, Registration, Site};
@@ -81,6 +80,20 @@ pub(crate) async fn serve(shared: &Shared, call: &mut Call, number: u64) -> Stat
     status
 }
 
+/// Without a token a call is anonymous. The agent's default token doesn't apply, since schedulers pass this port on to
+/// their workloads.
+fn caller_of(call: &Call) -> Caller {
+    Caller::with_token(&call.token)
+}
+
+fn refused(refusal: Refusal) -> Status {
+    match refusal {
+        Refusal::Denied(Denial::UnknownToken) => Status::new(Code::Unauthenticated, refusal),
+        Refusal::Denied(Denial::Other(_)) => Status::new(Code::PermissionDenied, refusal),
+        _ => Status::new(Code::Unavailable, refusal),
+    }
+}
+
 /// The gate: does `work` only while `check` accepts the caller's permissions.
 async fn while_allowed<T>(
     shared: &Shared,
@@ -89,7 +102,7 @@ async fn while_allowed<T>(
     work: impl Future<Output = Result<T, Status>>,
 ) -> Result<T, Status> {
     let acl = shared.node.acl();
-    check(&acl.permissions(caller).await?)?;
+    acl.permissions(caller).await.and_then(|permissions| check(&permissions)).map_err(refused)?;
     let revoked = async {
         loop {
             match acl.until_refused(caller, Box::new(&check)).await {
@@ -100,7 +113,7 @@ async fn while_allowed<T>(
     };
     tokio::select! {
         biased;
-        refusal = revoked => Err(refusal.into()),
+        refusal = revoked => Err(refused(refusal)),
         done = work => done,
     }
 }
@@ -169,7 +182,7 @@ struct Envoy<'a> {
 impl Envoy<'_> {
     async fn serve_while_allowed(&mut self) -> Ended {
         let shared = self.shared;
-        let caller = self.call.caller.clone();
+        let caller = caller_of(self.call);
         // The service is not known until the proxy is registered, which may be much later.
         let proxy = Box::pin(while_allowed(shared, &caller, writes_any_service, self.introduction())).await?;
         let Some(service) = proxy.identity() else {

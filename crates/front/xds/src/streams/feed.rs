@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
-use quorate_grpc::Code;
+use quorate_grpc::{Code, Status};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::Shared;
-use crate::call::Status;
 use crate::follow::{Changed, Peek, Scope, Subscriptions, Token};
 use crate::inputs::{Input, Source};
 use crate::plan::{Assignment, Draft, Endpoints, Plan, denying_filter};

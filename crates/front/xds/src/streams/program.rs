@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
 use quorate_base::throttle::LogThrottle;
-use quorate_grpc::Code;
+use quorate_grpc::{Call, Code, Status};
 use quorate_protocol::Caller;
 use tokio::time::Instant;
 use tracing::warn;
 
 use super::feed::Feed;
 use super::{Ended, Shared, as_service, checked, kind_of};
-use crate::call::{Call, Status};
 use crate::follow::Token;
 use crate::plan;
 use crate::resources::Kind;
@@ -45,7 +44,7 @@ impl Programs {
 pub(super) async fn serve(shared: &Shared, call: &mut Call, number: u64) -> Ended {
     let mut first: WorldRequest = call.receive_small().await?;
     let node = checked(first.node.take())?;
-    let caller = call.caller.clone().or_else(|| Caller::with_token(node.metadata("token")));
+    let caller = super::caller_of(call).or_else(|| Caller::with_token(node.metadata("token")));
     if node.cluster.is_empty() && shared.node.acl().config().is_some() {
         return Err(Status::new(Code::PermissionDenied, "node.cluster must name the program's own service"));
     }

@@ -8,75 +8,81 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use quorate_grpc::Code;
+use quorate_grpc::{Call, Code, Status};
 use quorate_protocol::{Caller, HealthQuery, Query, Refusal};
 use tokio::time::sleep;
 
 use super::events::Sent;
-use super::grpc::{Exchange, Status};
 use super::source::{PAUSE, Source};
 use crate::protobuf;
+use crate::request::CALL_BYTES;
 use crate::serve::context::Context;
 use crate::serve::peer::ConsulPeer;
-use crate::serve::schema;
+use crate::serve::{refusal, schema};
 
 const METHOD: &str = "/subscribe.StateChangeSubscription/Subscribe";
 /// How the methods of cluster peering begin, and their error. The web UI looks for its last words.
 const PEERING: &str = "/hashicorp.consul.internal.peering.";
 const NO_PEERING: &str = "Quorate does not serve cluster peering: peering must be enabled to use this endpoint";
+/// The longest request. It has a token and two names.
+const REQUEST_BYTES_MAX: usize = 4 << 10;
 
 /// Serves a stream until it fails or the agent cancels it.
-pub(super) async fn serve(peer: &Arc<ConsulPeer>, mut exchange: Exchange) {
+pub(super) async fn serve(peer: &Arc<ConsulPeer>, mut call: Call) {
     peer.shared.calls_served.increment();
-    let Err(status) = follow(peer, &mut exchange).await;
-    if !matches!(status, Status(Code::Cancelled, _)) {
+    let Err(status) = follow(peer, &mut call).await;
+    if status.code != Code::Cancelled {
         peer.shared.calls_failed.increment();
     }
-    exchange.end(status);
+    call.end(&status);
 }
 
-async fn follow(peer: &Arc<ConsulPeer>, exchange: &mut Exchange) -> Result<Infallible, Status> {
-    let _call = peer.enter_call()?;
-    if exchange.method.starts_with(PEERING) {
+async fn follow(peer: &Arc<ConsulPeer>, call: &mut Call) -> Result<Infallible, Status> {
+    let _entered = peer.enter_call().map_err(refused)?;
+    if call.method.starts_with(PEERING) {
         return Err(Status::new(Code::FailedPrecondition, NO_PEERING));
     }
-    if exchange.method != METHOD {
-        peer.shared.unsupported.add(&format!("the method {}", exchange.method), peer.address);
-        let reason = format!("Quorate's servers do not serve {}", exchange.method);
+    if call.method != METHOD {
+        peer.shared.unsupported.add(&format!("the method {}", call.method), peer.address);
+        let reason = format!("Quorate's servers do not serve {}", call.method);
         return Err(Status::new(Code::Unimplemented, reason));
     }
-    let request = exchange.request().await?;
+    let request = call.receive_only(REQUEST_BYTES_MAX).await?;
     if let Some(number) = protobuf::unknown_field(&request, schema::REQUEST) {
         let refusal = Refusal::UnknownField(number.to_string());
         peer.shared.unsupported.note(METHOD, &refusal, peer.address);
         return Err(Status::new(Code::InvalidArgument, refusal));
     }
-    let (mut source, mut sent) = read(&Context::admit(peer).await?, &request)?;
+    let (mut source, mut sent) = read(&Context::admit(peer).await.map_err(refused)?, &request)?;
     loop {
         let index = sent.index();
         let next = tokio::select! {
             next = source.next(&sent) => next,
-            status = exchange.cancelled() => return Err(status),
+            status = call.cancelled() => return Err(status),
         };
         let update = match next {
             // After any other status, the agent would go on answering from what it has.
             Err(Refusal::Denied(reason)) if index > 0 => return Err(Status::new(Code::Aborted, reason)),
-            next => next?,
+            next => next.map_err(refused)?,
         };
         let datacenter = source.context.datacenter().to_owned();
         // A change wakes all subscribers together, and they must not delay a heartbeat.
         let encoded = peer.node.workers().run_always(move || sent.advance(update, &datacenter)).await;
-        let Some((advanced, messages)) = encoded.ok_or_else(Refusal::stopping)?? else {
+        let Some((advanced, messages)) = encoded.ok_or_else(Refusal::stopping).flatten().map_err(refused)? else {
             return Err(Status::new(Code::Aborted, "the subscription must start again with a snapshot"));
         };
         sent = advanced;
         let mut charge = peer.charge();
-        charge.add(messages.len()).map_err(Refusal::from)?;
-        exchange.send(&messages).await?;
+        charge.add(messages.len()).map_err(|error| refused(error.into()))?;
+        call.stream(&messages, CALL_BYTES).await?;
         if sent.index() == index {
             sleep(PAUSE).await;
         }
     }
+}
+
+fn refused(refusal: Refusal) -> Status {
+    Status::new(Code::Unknown, refusal::text(&refusal))
 }
 
 fn read(context: &Context, request: &[u8]) -> Result<(Source, Sent), Status> {

@@ -4,7 +4,6 @@
 //! ```text
 //! connection      HTTP/2: accepts streams, and ends when the agent should use a different server
 //! follow          one subscription: what is asked, and how it ends
-//! grpc            one stream: its request, its messages and its status
 //! source          where its updates come from
 //! events          updates as protobuf; pure
 //! ```
@@ -12,7 +11,6 @@
 mod connection;
 mod events;
 mod follow;
-mod grpc;
 mod source;
 
 pub(super) use self::connection::serve;

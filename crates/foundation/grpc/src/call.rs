@@ -1,4 +1,4 @@
-//! One call of gRPC, with messages in both directions.
+//! One call at a server, with messages in both directions.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -9,45 +9,46 @@ use h2::server::SendResponse;
 use h2::{RecvStream, SendStream};
 use http::{Request, Response};
 use prost::Message;
-use quorate_grpc::{CONTENT_TYPE, Code, PREFIX_BYTES, put_message, trailers};
-use quorate_protocol::{Caller, Denial, Refusal};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout, timeout_at};
+
+use crate::{CONTENT_TYPE, Code, PREFIX_BYTES, put_message, trailers};
 
 /// The longest request. Envoy's first lists its extensions, which takes about 70 KB.
 const MESSAGE_BYTES_MAX: usize = 1 << 20;
 /// A request up to this size needs no share of [`ARRIVING_BYTES_MAX`], so large ones can't delay an acknowledgement.
 const SMALL_BYTES_MAX: usize = 16 << 10;
 /// How much the larger requests of all calls may take while they arrive.
-pub(crate) const ARRIVING_BYTES_MAX: usize = 32 << 20;
+const ARRIVING_BYTES_MAX: usize = 32 << 20;
 /// How long a client may take to send a whole request, or to read a response.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest reason in a status, which may quote the request.
 const REASON_CHARS_MAX: usize = 400;
 
+/// The memory for large requests that are still arriving. Clones share it.
+#[derive(Clone)]
+pub struct Arrivals(Arc<Semaphore>);
+
+impl Default for Arrivals {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(ARRIVING_BYTES_MAX)))
+    }
+}
+
 /// Why a call ends.
-pub(crate) struct Status {
-    pub(crate) code: Code,
-    pub(crate) reason: String,
+#[derive(Debug)]
+pub struct Status {
+    pub code: Code,
+    pub reason: String,
 }
 
 impl Status {
-    pub(crate) fn new(code: Code, reason: impl ToString) -> Self {
+    pub fn new(code: Code, reason: impl ToString) -> Self {
         Self { code, reason: reason.to_string().chars().take(REASON_CHARS_MAX).collect() }
     }
 
     fn stalled() -> Self {
         Self::new(Code::Cancelled, "the client has stalled")
-    }
-}
-
-impl From<Refusal> for Status {
-    fn from(refusal: Refusal) -> Self {
-        match refusal {
-            Refusal::Denied(Denial::UnknownToken) => Self::new(Code::Unauthenticated, refusal),
-            Refusal::Denied(Denial::Other(_)) => Self::new(Code::PermissionDenied, refusal),
-            _ => Self::new(Code::Unavailable, refusal),
-        }
     }
 }
 
@@ -57,17 +58,18 @@ impl From<h2::Error> for Status {
     }
 }
 
-pub(crate) struct Call {
-    pub(crate) method: String,
-    /// Without a token it is anonymous. The agent's default token doesn't apply, since schedulers pass this port on to
-    /// their workloads.
-    pub(crate) caller: Caller,
+pub struct Call {
+    pub method: String,
+    /// The header `x-consul-token`, which may be empty.
+    pub token: String,
     requests: RecvStream,
     responses: SendStream<Bytes>,
+    /// The client has stopped reading.
+    is_blocked: bool,
     received: BytesMut,
     /// When the request that has begun must be complete.
     deadline: Option<Instant>,
-    room: Arc<Semaphore>,
+    arrivals: Arrivals,
     share: Option<OwnedSemaphorePermit>,
 }
 
@@ -75,43 +77,56 @@ impl Call {
     pub(crate) fn open(
         request: Request<RecvStream>,
         mut respond: SendResponse<Bytes>,
-        room: Arc<Semaphore>,
+        arrivals: Arrivals,
     ) -> Result<Self, h2::Error> {
         let mut head = Response::new(());
         head.headers_mut().insert("content-type", http::HeaderValue::from_static(CONTENT_TYPE));
         let token = request.headers().get("x-consul-token").map(|it| String::from_utf8_lossy(it.as_bytes()));
         Ok(Self {
             method: request.uri().path().to_owned(),
-            caller: Caller::with_token(&token.unwrap_or_default()),
+            token: token.unwrap_or_default().into_owned(),
+            is_blocked: false,
             responses: respond.send_response(head, false)?,
             requests: request.into_body(),
             received: BytesMut::new(),
             deadline: Some(Instant::now() + STALL_TIMEOUT),
-            room,
+            arrivals,
             share: None,
         })
     }
 
     /// The next request. Nothing is lost if this is cancelled.
-    pub(crate) async fn receive<M: Message + Default>(&mut self) -> Result<M, Status> {
-        self.receive_up_to(MESSAGE_BYTES_MAX).await
+    pub async fn receive<M: Message + Default>(&mut self) -> Result<M, Status> {
+        decode(&self.next(MESSAGE_BYTES_MAX).await?)
     }
 
     /// The next request of a caller whose token is not known yet.
-    pub(crate) async fn receive_small<M: Message + Default>(&mut self) -> Result<M, Status> {
-        self.receive_up_to(SMALL_BYTES_MAX).await
+    pub async fn receive_small<M: Message + Default>(&mut self) -> Result<M, Status> {
+        decode(&self.next(SMALL_BYTES_MAX).await?)
     }
 
-    async fn receive_up_to<M: Message + Default>(&mut self, bytes_max: usize) -> Result<M, Status> {
+    /// The request of a method that takes only one.
+    pub async fn receive_only(&mut self, bytes_max: usize) -> Result<Bytes, Status> {
+        let message = self.next(bytes_max).await?;
+        let deadline = Instant::now() + STALL_TIMEOUT;
+        while self.received.is_empty() {
+            let piece = timeout_at(deadline, self.requests.data()).await.map_err(|_| Status::stalled())?;
+            let Some(piece) = piece else { return Ok(message) };
+            self.received.extend_from_slice(&piece?);
+        }
+        Err(Status::new(Code::InvalidArgument, "the request must be one message"))
+    }
+
+    async fn next(&mut self, bytes_max: usize) -> Result<Bytes, Status> {
         loop {
             let length = self.announced_length(bytes_max)?;
             if let Some(length) = length.filter(|length| self.received.len() >= PREFIX_BYTES + length) {
-                let message = M::decode(&self.received[PREFIX_BYTES..][..length]);
                 // A new buffer, so that an idle call holds none.
-                self.received = BytesMut::from(&self.received[PREFIX_BYTES + length..]);
+                let rest = BytesMut::from(&self.received[PREFIX_BYTES + length..]);
+                let whole = std::mem::replace(&mut self.received, rest).freeze();
                 self.deadline = None;
                 self.share = None;
-                return message.map_err(|error| Status::new(Code::InvalidArgument, error));
+                return Ok(whole.slice(PREFIX_BYTES..PREFIX_BYTES + length));
             }
             if self.received.has_remaining() {
                 self.deadline.get_or_insert_with(|| Instant::now() + STALL_TIMEOUT);
@@ -138,7 +153,7 @@ impl Call {
 
     async fn read(&mut self, length: Option<usize>) -> Result<(), Status> {
         if let Some(length) = length.filter(|length| *length > SMALL_BYTES_MAX && self.share.is_none()) {
-            self.share = self.room.clone().acquire_many_owned(length as u32).await.ok();
+            self.share = self.arrivals.0.clone().acquire_many_owned(length as u32).await.ok();
         }
         let piece =
             self.requests.data().await.ok_or_else(|| Status::new(Code::Cancelled, "the client has ended"))??;
@@ -146,20 +161,52 @@ impl Call {
         Ok(self.requests.flow_control().release_capacity(piece.len())?)
     }
 
-    /// Sends a response, once the client has read most of the one before.
-    pub(crate) async fn send(&mut self, response: &impl Message) -> Result<(), Status> {
-        self.responses.reserve_capacity(1);
-        while self.responses.capacity() == 0 {
-            let room = timeout(STALL_TIMEOUT, poll_fn(|context| self.responses.poll_capacity(context))).await;
-            room.ok().flatten().ok_or_else(Status::stalled)??;
-        }
+    /// Sends a response, once the client has read most of the one before. If this is cancelled, nothing was sent.
+    pub async fn send(&mut self, response: &impl Message) -> Result<(), Status> {
+        self.capacity(1).await?;
         let mut framed = Vec::new();
         put_message(&mut framed, &response.encode_to_vec());
         Ok(self.responses.send_data(framed.into(), false)?)
     }
 
-    pub(crate) fn end(&mut self, status: &Status) {
+    /// Sends messages that have their prefixes, as fast as the client reads. Only one piece is copied at a time.
+    pub async fn stream(&mut self, mut messages: &[u8], piece_bytes: usize) -> Result<(), Status> {
+        while !messages.is_empty() {
+            let capacity = self.capacity(messages.len().min(piece_bytes)).await?;
+            let (piece, rest) = messages.split_at(capacity.min(messages.len()));
+            self.responses.send_data(Bytes::copy_from_slice(piece), false)?;
+            messages = rest;
+        }
+        Ok(())
+    }
+
+    /// Waits until some bytes may be sent, and returns how many.
+    async fn capacity(&mut self, wanted: usize) -> Result<usize, Status> {
+        self.responses.reserve_capacity(wanted);
+        while self.responses.capacity() == 0 {
+            let granted = timeout(STALL_TIMEOUT, poll_fn(|context| self.responses.poll_capacity(context))).await;
+            self.is_blocked = granted.is_err();
+            granted.ok().flatten().ok_or_else(Status::stalled)??;
+        }
+        Ok(self.responses.capacity())
+    }
+
+    /// Waits until the client cancels the call.
+    pub async fn cancelled(&mut self) -> Status {
+        let reset = poll_fn(|context| self.responses.poll_reset(context)).await;
+        reset.map_or_else(Status::from, |reason| Status::new(Code::Cancelled, reason))
+    }
+
+    pub fn end(mut self, status: &Status) {
+        if self.is_blocked {
+            // Trailers would wait behind data that nobody reads.
+            return self.responses.send_reset(h2::Reason::CANCEL);
+        }
         // An error means that the client has gone.
         let _ = self.responses.send_trailers(trailers(status.code, &status.reason));
     }
+}
+
+fn decode<M: Message + Default>(message: &[u8]) -> Result<M, Status> {
+    M::decode(message).map_err(|error| Status::new(Code::InvalidArgument, error))
 }
