@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_base::memory_network::Weather;
+use quorate_fakes::Weather;
 use tokio::time::{Instant, sleep_until};
 
 use crate::history::Event;

@@ -11,8 +11,8 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use quorate_actor::remote::{Listener, Network, Pending, Stream};
-use quorate_base::memory_network::Weather;
-use quorate_base::{MemoryNetwork, network as base};
+use quorate_base::network as base;
+use quorate_fakes::{MemoryNetwork, Weather};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::sleep;
 

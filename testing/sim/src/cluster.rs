@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use quorate_base::MemoryNetwork;
-use quorate_base::memory_network::Weather;
+use quorate_fakes::{MemoryNetwork, Weather};
 use quorate_node::{Handle, LogWriter, start_cluster};
 use quorate_protocol::NodeId;
 use quorate_state::{FORMAT_BASELINE, FORMAT_NEWEST};

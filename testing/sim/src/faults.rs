@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use quorate_base::memory_network::Weather;
+use quorate_fakes::Weather;
 use quorate_protocol::{NodeId, Status};
 use tokio::time::Instant;
 

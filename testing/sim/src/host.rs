@@ -12,9 +12,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use quorate_base::MemoryDisk;
 use quorate_base::host::{Host, Random, Spawn, Task, WallClock};
 use quorate_base::panics::OrAbort as _;
-use quorate_base::{MemoryDisk, MemoryNetwork};
+use quorate_fakes::MemoryNetwork;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep};

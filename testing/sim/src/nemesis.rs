@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use quorate_base::memory_network::Weather;
+use quorate_fakes::Weather;
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;

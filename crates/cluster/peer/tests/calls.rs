@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::support::*;
 use bytes::Bytes;
 use futures_util::future::join_all;
-use quorate_base::MemoryNetwork;
+use quorate_fakes::MemoryNetwork;
 use quorate_peer::*;
 use tokio::time::{Instant, sleep, timeout};
 

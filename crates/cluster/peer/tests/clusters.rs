@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::support::*;
-use quorate_base::MemoryNetwork;
+use quorate_fakes::MemoryNetwork;
 use quorate_peer::*;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;

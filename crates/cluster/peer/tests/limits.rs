@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use crate::support::*;
 use futures_util::future::join_all;
-use quorate_base::{Host, MemoryNetwork};
+use quorate_base::Host;
+use quorate_fakes::MemoryNetwork;
 use quorate_peer::*;
 use tokio::time::sleep;
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::support::*;
-use quorate_base::MemoryNetwork;
 use quorate_base::metrics::{Registry, Value, help};
+use quorate_fakes::MemoryNetwork;
 use quorate_peer::*;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use crate::support::*;
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
-use quorate_base::memory_network::Weather;
-use quorate_base::{Host, MemoryNetwork, Random};
+use quorate_base::{Host, Random};
+use quorate_fakes::{MemoryNetwork, Weather};
 use quorate_peer::*;
 use tokio::time::{Instant, sleep};
 

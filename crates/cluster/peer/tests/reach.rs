@@ -4,7 +4,7 @@ use crate::support;
 use std::time::Duration;
 
 use crate::support::*;
-use quorate_base::MemoryNetwork;
+use quorate_fakes::MemoryNetwork;
 use quorate_peer::*;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -3,7 +3,6 @@
 use std::future::Future;
 use std::io::{self, Write as _};
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -147,31 +146,6 @@ impl Random for SeededRandom {
     fn fill(&self, bytes: &mut [u8]) {
         let mut random = self.0.lock().or_abort();
         bytes.fill_with(|| random.index(256) as u8);
-    }
-}
-
-/// Randomness with a bug, for tests: once armed, it panics in the next request that draws from it.
-pub struct Tripwire {
-    random: Arc<dyn Random>,
-    is_armed: AtomicBool,
-}
-
-impl Tripwire {
-    /// Wraps `random`. It is not armed yet.
-    pub fn new(random: Arc<dyn Random>) -> Arc<Self> {
-        Arc::new(Self { random, is_armed: AtomicBool::new(false) })
-    }
-
-    /// Arms it for one panic.
-    pub fn arm(&self) {
-        self.is_armed.store(true, Ordering::Relaxed);
-    }
-}
-
-impl Random for Tripwire {
-    fn fill(&self, bytes: &mut [u8]) {
-        assert!(!(panics::is_contained() && self.is_armed.swap(false, Ordering::Relaxed)), "a test's tripwire");
-        self.random.fill(bytes);
     }
 }
 

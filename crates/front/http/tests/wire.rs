@@ -229,7 +229,7 @@ async fn the_catalog_may_be_configured_to_answer_with_older_states() {
 
 #[tokio::test]
 async fn a_panic_fails_its_request_and_nothing_else() {
-    let tripwire = quorate_base::host::Tripwire::new(quorate_base::Host::real().random);
+    let tripwire = quorate_fakes::Tripwire::new(quorate_base::Host::real().random);
     let host = quorate_base::Host { random: tripwire.clone(), ..quorate_base::Host::real() };
     let running = crate::support::start_on_host(settings(), quorate_http::Terms::default(), 512 << 20, host).await;
     let mut client = Client::connect(running.address).await;

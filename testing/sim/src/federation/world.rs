@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
-use quorate_base::{Host, MemoryNetwork};
+use quorate_base::Host;
+use quorate_fakes::MemoryNetwork;
 use quorate_gossip::{pool, swim};
 use quorate_node::{
     AclConfig, AgentToken, ClusterConfig, Config, DownPolicy, Handle, Joining, WanConfig, start_cluster,

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
-use quorate_base::MemoryNetwork;
 use quorate_consul_interop::{Interop, Settings, start};
+use quorate_fakes::MemoryNetwork;
 use quorate_gossip::{Gossip, pool};
 use quorate_node::Handle;
 use quorate_node::extension::Migrations;

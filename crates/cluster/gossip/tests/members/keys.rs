@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_base::MemoryNetwork;
+use quorate_fakes::MemoryNetwork;
 use quorate_gossip::Settings;
 use quorate_gossip::keyring::{Key, Keyring};
 use quorate_gossip::wire::Options;

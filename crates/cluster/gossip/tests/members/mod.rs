@@ -6,8 +6,7 @@ mod machine;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use quorate_base::MemoryNetwork;
-use quorate_base::memory_network::Weather;
+use quorate_fakes::{MemoryNetwork, Weather};
 use quorate_gossip::pool::{Ask, CLUSTER_TAG, ID_TAG};
 use quorate_gossip::wire::serf::{Filter, Status, Tags};
 use quorate_gossip::{Response, Settings};

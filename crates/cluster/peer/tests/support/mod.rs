@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use quorate_base::Host;
 use quorate_base::metrics::Registry;
 use quorate_base::network::{Accepted, Datagrams, Listener, Network, Stream};
-use quorate_base::{Host, MemoryNetwork};
+use quorate_fakes::MemoryNetwork;
 use quorate_peer::*;
 use tokio::io::duplex;
 use tokio::sync::mpsc;

@@ -11,7 +11,6 @@ use quorate_node::extension::{Connections, Internals, Started};
 use quorate_protocol::migration::{MigrationReply, MigrationRequest, Report};
 use quorate_protocol::tags::Standing;
 use quorate_state::{MigrationStatus, Phase};
-use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::reports::{ask, status_wait};

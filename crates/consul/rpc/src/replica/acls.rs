@@ -9,7 +9,7 @@ use quorate_base::Backoff;
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Consistency, Delta, FederationReply, Pull, Refusal, Reply};
 use quorate_state::{ANONYMOUS_SECRET, ANONYMOUS_TOKEN, AclEntry, AclId, Change, Grants, Policy, Record, Token};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::check_whole;
 use super::version::Version;

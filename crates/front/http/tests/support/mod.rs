@@ -8,7 +8,8 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use quorate_base::metrics::Registry;
-use quorate_base::{Account, Host, MemoryNetwork};
+use quorate_base::{Account, Host};
+use quorate_fakes::MemoryNetwork;
 use quorate_http::{Server, Settings, Terms};
 use quorate_node::{Cluster, ClusterConfig, Config, ConsensusConfig, Handle, Joining, start_cluster};
 use quorate_peer::{Limits, Tls, TlsSettings};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_base::memory_network::Weather;
+use quorate_fakes::Weather;
 use quorate_node::*;
 use quorate_protocol::*;
 use quorate_state::{

@@ -6,7 +6,8 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use quorate_base::metrics::Registry;
-use quorate_base::{Host, MemoryDisk, MemoryNetwork, WallClock};
+use quorate_base::{Host, MemoryDisk, WallClock};
+use quorate_fakes::MemoryNetwork;
 use quorate_node::*;
 use quorate_peer::{Endpoint, Identity, OwnCertificate, Target, Tls, TlsSettings};
 use quorate_protocol::*;

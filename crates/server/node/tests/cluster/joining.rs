@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::host::Random;
-use quorate_base::memory_network::Weather;
 use quorate_base::metrics::Registry;
-use quorate_base::{Host, MemoryDisk, MemoryNetwork, text_file};
+use quorate_base::{Host, MemoryDisk, text_file};
 use quorate_ca::{InitSecret, Invitation};
+use quorate_fakes::{MemoryNetwork, Weather};
 use quorate_node::*;
 use quorate_protocol::*;
 use quorate_state::{JoinRole, KeyOperation, KeyValue, KeyVerb, Operation, Rotation};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_base::memory_network::Weather;
+use quorate_fakes::Weather;
 use quorate_protocol::{Answer, Ask, Consistency, FilterText, NodeMeta, Query};
 use quorate_state::{Check, KeyOperation, KeyVerb, Node, Operation, Registration, Service};
 

@@ -11,10 +11,10 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use quorate_base::host::{RealWallClock, Spawn, Task, Tripwire};
-use quorate_base::memory_network::Weather;
+use quorate_base::host::{RealWallClock, Spawn, Task};
 use quorate_base::metrics::{Registry, Value};
-use quorate_base::{Host, MemoryDisk, MemoryNetwork, WallClock};
+use quorate_base::{Host, MemoryDisk, WallClock};
+use quorate_fakes::{MemoryNetwork, Tripwire, Weather};
 use quorate_gossip::Gossip;
 use quorate_node::*;
 use quorate_peer::{Limits, Tls, TlsSettings};

@@ -8,7 +8,7 @@ use quorate_ca::{Error, Key, KeyKind, Settings, primary, secondary, signing_cert
 use quorate_consensus::BoxFuture;
 use quorate_protocol::{Ask, Consistency, LocalKey, Query, Refusal, ServiceRoots, Wait, calls};
 use quorate_state::{ServiceCa, Topic};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use tracing::warn;
 
 use super::{CREATION_WAIT, ServiceIssuer, refused};

@@ -235,7 +235,7 @@ async fn resolve(host: &Host, text: &str, port: u16) -> Result<Vec<SocketAddr>, 
 mod tests {
     use std::sync::atomic::AtomicBool;
 
-    use quorate_base::MemoryNetwork;
+    use quorate_fakes::MemoryNetwork;
 
     use super::*;
 

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use super::MemoryNetwork;
 use super::life::{Life, no_power};
 use super::machine::Datagram;
-use crate::network::Datagrams;
+use quorate_base::network::Datagrams;
 
 /// The longest datagram: the limit of UDP over IPv4.
 const DATAGRAM_BYTES_MAX: usize = 65_507;

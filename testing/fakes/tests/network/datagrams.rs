@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use quorate_base::memory_network::Weather;
 use quorate_base::network::Datagrams;
+use quorate_fakes::Weather;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{SERVER, STORM, address, two_machines};

@@ -10,8 +10,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use quorate_base::memory_network::{MemoryNetwork, Weather};
 use quorate_base::network::{Network, RealNetwork, Stream};
+use quorate_fakes::{MemoryNetwork, Weather};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const STORM: Weather = Weather { lost_per_mille: 200, repeated_per_mille: 200, slow_per_mille: 300, slow_ms: 500 };

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::split_mix::SplitMix64;
+use quorate_base::SplitMix64;
 
 /// How bad the network is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

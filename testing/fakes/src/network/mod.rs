@@ -1,6 +1,6 @@
 //! A network in memory with many machines on it, for tests and for the simulator.
 //!
-//! It keeps exactly what [`crate::network`] promises and breaks everything else, as its seed and its [`Weather`]
+//! It keeps exactly what [`quorate_base::network`] promises and breaks everything else, as its seed and its [`Weather`]
 //! decide:
 //! - every message is delayed. Datagrams are lost, repeated and reordered; what a stream loses is sent again, which
 //!   takes longer;
@@ -27,10 +27,10 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use crate::network::Network;
-use crate::panics::OrAbort as _;
 use interface::Interface;
 use machine::Machine;
+use quorate_base::network::Network;
+use quorate_base::panics::OrAbort as _;
 use rules::Rules;
 pub use rules::Weather;
 

@@ -15,7 +15,7 @@ use super::datagrams::{DATAGRAMS_IN_FLIGHT_MAX, MemoryDatagrams};
 use super::life::{Life, no_power};
 use super::machine::Machine;
 use super::{MemoryNetwork, RESEND_AFTER};
-use crate::network::{Accepted, Datagrams, Listener, Network, Stream};
+use quorate_base::network::{Accepted, Datagrams, Listener, Network, Stream};
 
 /// How long an unanswered connection request is repeated: Linux's default.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(127);

@@ -10,7 +10,7 @@ use std::sync::atomic::AtomicBool;
 use tokio::sync::{mpsc, watch};
 
 use super::life::Life;
-use crate::network::Accepted;
+use quorate_base::network::Accepted;
 
 /// How many streams may wait to be accepted at one port. Further requests get no answer and are repeated.
 const STREAMS_WAITING_MAX: usize = 128;
