@@ -7,7 +7,7 @@
 
 use std::io::{self, IoSlice, IoSliceMut};
 use std::net::{IpAddr, SocketAddr, SocketAddrV4, SocketAddrV6, UdpSocket};
-use std::os::fd::AsRawFd as _;
+use std::os::fd::{AsFd, AsRawFd as _};
 
 use nix::libc::{in_addr, in_pktinfo, in6_pktinfo};
 use nix::sys::socket::{
@@ -49,15 +49,20 @@ impl Peer {
     }
 }
 
+/// Call this before the socket is bound to `address`. The kernel notes the destination of a datagram when it arrives.
+pub(crate) fn note_destinations(socket: &impl AsFd, address: SocketAddr) -> io::Result<()> {
+    match address {
+        _ if !address.ip().is_unspecified() => {}
+        SocketAddr::V4(_) => setsockopt(socket, sockopt::Ipv4PacketInfo, &true)?,
+        SocketAddr::V6(_) => setsockopt(socket, sockopt::Ipv6RecvPacketInfo, &true)?,
+    }
+    Ok(())
+}
+
 impl Datagrams {
+    /// Takes a socket that [`note_destinations`] has prepared.
     pub(crate) fn new(socket: UdpSocket) -> io::Result<Self> {
-        let address = socket.local_addr()?;
-        let is_on_all = address.ip().is_unspecified();
-        match address {
-            SocketAddr::V4(_) if is_on_all => setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?,
-            SocketAddr::V6(_) if is_on_all => setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?,
-            _ => {}
-        }
+        let is_on_all = socket.local_addr()?.ip().is_unspecified();
         Ok(Self { socket, is_on_all })
     }
 

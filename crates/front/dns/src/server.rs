@@ -14,6 +14,7 @@ use quorate_node::Handle;
 use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, ipproto, socket_with, sockopt};
 use tokio::sync::mpsc;
 
+use crate::datagrams::note_destinations;
 use crate::limits::Limit;
 use crate::respond::Transport;
 use crate::service::Service;
@@ -70,6 +71,7 @@ fn udp_socket(address: SocketAddr, wildcard: Wildcard) -> io::Result<UdpSocket> 
     sockopt::set_socket_reuseport(&socket, true)?;
     // A smaller buffer still works.
     let _ = sockopt::set_socket_recv_buffer_size(&socket, RECEIVE_BUFFER_BYTES);
+    note_destinations(&socket, address)?;
     bind(&socket, &address)?;
     Ok(socket.into())
 }
@@ -163,5 +165,25 @@ async fn answer(service: Service, mut question: Waiting) {
     if !answer.is_empty() {
         // If the answer can't be sent now, the client asks again.
         let _ = question.socket.send_now(&answer, &question.peer);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::datagrams::Datagrams;
+
+    #[test]
+    fn a_query_that_arrives_before_the_thread_starts_is_answered_from_its_address() {
+        let socket = udp_socket(([0, 0, 0, 0], 0).into(), Wildcard::DualStack).unwrap();
+        let asked = SocketAddr::from(([127, 0, 0, 2], socket.local_addr().unwrap().port()));
+        let client = UdpSocket::bind("127.0.0.1:0").unwrap();
+        client.send_to(b"query", asked).unwrap();
+        socket.peek_from(&mut [0; 8]).unwrap();
+
+        let datagrams = Datagrams::new(socket).unwrap();
+        let (_, peer) = datagrams.receive(&mut [0; 8]).unwrap();
+        datagrams.send(b"answer", &peer).unwrap();
+        assert_eq!(client.recv_from(&mut [0; 8]).unwrap().1, asked);
     }
 }
