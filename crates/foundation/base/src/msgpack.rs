@@ -1,7 +1,12 @@
 //! The part of MessagePack that HashiCorp's programs write, in their archives and in their gossip.
 //!
-//! This is our own code because the end of a value must be found while its bytes arrive, and because texts may not be
-//! UTF-8: Go writes texts and bytes as the same type.
+//! `rmp` knows the markers and writes numbers and lengths. Values are read here, because the end of one must be found
+//! while its bytes arrive, and because texts may not be UTF-8: Go writes texts and bytes as the same type.
+
+use rmp::{Marker, encode};
+
+/// Why writing can't fail.
+const IN_MEMORY: &str = "a vector takes all bytes";
 
 /// How deep values may be nested. A request may bring 128 levels of settings for a proxy, and what was registered must be
 /// restorable: an entry adds a level around them, and the innermost value counts as one.
@@ -165,38 +170,44 @@ impl Head {
             let bytes = rest.get(..length)?;
             Some(bytes.iter().fold(0_u64, |number, byte| number << 8 | u64::from(*byte)))
         };
-        let small = u32::from(marker);
-        let (length, head) = match marker {
-            0x00..=0x7f => (0, Some(Self::Unsigned(small.into()))),
-            0x80..=0x8f => (0, Some(Self::Map(small & 0x0f))),
-            0x90..=0x9f => (0, Some(Self::List(small & 0x0f))),
-            0xa0..=0xbf => (0, Some(Self::Bytes(small as usize & 0x1f))),
-            0xc0 => (0, Some(Self::Nil)),
-            0xc2 | 0xc3 => (0, Some(Self::Bool(marker == 0xc3))),
-            0xc4 | 0xd9 => (1, number(1).map(|length| Self::Bytes(length as usize))),
-            0xc5 | 0xda => (2, number(2).map(|length| Self::Bytes(length as usize))),
-            0xc6 | 0xdb => (4, number(4).map(|length| Self::Bytes(length as usize))),
-            0xca => (4, number(4).map(|bits| Self::Float(f32::from_bits(bits as u32).into()))),
-            0xcb => (8, number(8).map(|bits| Self::Float(f64::from_bits(bits)))),
-            0xcc => (1, number(1).map(Self::Unsigned)),
-            0xcd => (2, number(2).map(Self::Unsigned)),
-            0xce => (4, number(4).map(Self::Unsigned)),
-            0xcf => (8, number(8).map(Self::Unsigned)),
-            0xd0 => (1, number(1).map(|bits| Self::Signed((bits as i8).into()))),
-            0xd1 => (2, number(2).map(|bits| Self::Signed((bits as i16).into()))),
-            0xd2 => (4, number(4).map(|bits| Self::Signed((bits as i32).into()))),
-            0xd3 => (8, number(8).map(|bits| Self::Signed(bits as i64))),
-            0xdc => (2, number(2).map(|count| Self::List(count as u32))),
-            0xdd => (4, number(4).map(|count| Self::List(count as u32))),
-            0xde => (2, number(2).map(|count| Self::Map(count as u32))),
-            0xdf => (4, number(4).map(|count| Self::Map(count as u32))),
-            0xe0..=0xff => (0, Some(Self::Signed((marker as i8).into()))),
-            // Extensions: a byte for the type, then the content. Newer releases of Consul write times like this.
-            0xc7 => (1, number(1).map(|length| Self::Bytes(1 + length as usize))),
-            0xc8 => (2, number(2).map(|length| Self::Bytes(1 + length as usize))),
-            0xc9 => (4, number(4).map(|length| Self::Bytes(1 + length as usize))),
-            0xd4..=0xd8 => (0, Some(Self::Bytes(1 + (1 << (marker - 0xd4))))),
-            0xc1 => return Err(Malformed::Marker(marker)),
+        let text = |length: usize| (length, number(length).map(|length| Self::Bytes(length as usize)));
+        // A byte for the type, then the content. Newer releases of Consul write times like this.
+        let extension = |length: usize| (length, number(length).map(|length| Self::Bytes(1 + length as usize)));
+        let (length, head) = match Marker::from_u8(marker) {
+            Marker::Null => (0, Some(Self::Nil)),
+            Marker::True => (0, Some(Self::Bool(true))),
+            Marker::False => (0, Some(Self::Bool(false))),
+            Marker::FixPos(number) => (0, Some(Self::Unsigned(number.into()))),
+            Marker::U8 => (1, number(1).map(Self::Unsigned)),
+            Marker::U16 => (2, number(2).map(Self::Unsigned)),
+            Marker::U32 => (4, number(4).map(Self::Unsigned)),
+            Marker::U64 => (8, number(8).map(Self::Unsigned)),
+            Marker::FixNeg(number) => (0, Some(Self::Signed(number.into()))),
+            Marker::I8 => (1, number(1).map(|bits| Self::Signed((bits as i8).into()))),
+            Marker::I16 => (2, number(2).map(|bits| Self::Signed((bits as i16).into()))),
+            Marker::I32 => (4, number(4).map(|bits| Self::Signed((bits as i32).into()))),
+            Marker::I64 => (8, number(8).map(|bits| Self::Signed(bits as i64))),
+            Marker::F32 => (4, number(4).map(|bits| Self::Float(f32::from_bits(bits as u32).into()))),
+            Marker::F64 => (8, number(8).map(|bits| Self::Float(f64::from_bits(bits)))),
+            Marker::FixStr(length) => (0, Some(Self::Bytes(length.into()))),
+            Marker::Str8 | Marker::Bin8 => text(1),
+            Marker::Str16 | Marker::Bin16 => text(2),
+            Marker::Str32 | Marker::Bin32 => text(4),
+            Marker::FixArray(count) => (0, Some(Self::List(count.into()))),
+            Marker::Array16 => (2, number(2).map(|count| Self::List(count as u32))),
+            Marker::Array32 => (4, number(4).map(|count| Self::List(count as u32))),
+            Marker::FixMap(count) => (0, Some(Self::Map(count.into()))),
+            Marker::Map16 => (2, number(2).map(|count| Self::Map(count as u32))),
+            Marker::Map32 => (4, number(4).map(|count| Self::Map(count as u32))),
+            Marker::Ext8 => extension(1),
+            Marker::Ext16 => extension(2),
+            Marker::Ext32 => extension(4),
+            Marker::FixExt1 => (0, Some(Self::Bytes(1 + 1))),
+            Marker::FixExt2 => (0, Some(Self::Bytes(1 + 2))),
+            Marker::FixExt4 => (0, Some(Self::Bytes(1 + 4))),
+            Marker::FixExt8 => (0, Some(Self::Bytes(1 + 8))),
+            Marker::FixExt16 => (0, Some(Self::Bytes(1 + 16))),
+            Marker::Reserved => return Err(Malformed::Marker(marker)),
         };
         Ok(head.map(|head| (head, 1 + length)))
     }
@@ -250,73 +261,45 @@ impl Scan {
     }
 }
 
-/// Writes a truth value.
 pub fn put_bool(out: &mut Vec<u8>, flag: bool) {
-    out.push(0xc2 + u8::from(flag));
+    encode::write_bool(out, flag).expect(IN_MEMORY);
 }
 
 /// Writes a number, as short as possible.
 pub fn put_unsigned(out: &mut Vec<u8>, number: u64) {
-    let bytes = number.to_be_bytes();
-    let (marker, length) = match number {
-        0..=0x7f => return out.push(number as u8),
-        0x80..=0xff => (0xcc, 1),
-        0x100..=0xffff => (0xcd, 2),
-        0x1_0000..=0xffff_ffff => (0xce, 4),
-        _ => (0xcf, 8),
-    };
-    out.push(marker);
-    out.extend_from_slice(&bytes[8 - length..]);
+    encode::write_uint(out, number).expect(IN_MEMORY);
 }
 
-/// Writes a number that may be negative.
+/// Writes a number. A negative one takes eight bytes.
 pub fn put_signed(out: &mut Vec<u8>, number: i64) {
     match u64::try_from(number) {
         Ok(number) => put_unsigned(out, number),
-        Err(_) => {
-            out.push(0xd3);
-            out.extend_from_slice(&number.to_be_bytes());
-        }
+        Err(_) => encode::write_i64(out, number).expect(IN_MEMORY),
     }
 }
 
-/// Writes a floating-point number.
 pub fn put_float(out: &mut Vec<u8>, number: f64) {
-    out.push(0xcb);
-    out.extend_from_slice(&number.to_be_bytes());
+    encode::write_f64(out, number).expect(IN_MEMORY);
 }
 
-/// Writes a text or bytes, in the form that the oldest readers know.
+/// Writes a text or bytes. Everything in the state is far smaller than 4 GiB.
 pub fn put_text(out: &mut Vec<u8>, text: &[u8]) {
-    put_length(out, text.len(), (0xa0, 31), (0xda, 0xdb));
+    match u8::try_from(text.len()) {
+        // `rmp` would write `Str8`, which the oldest readers don't know.
+        Ok(length @ 32..) => out.extend([Marker::Str16.to_u8(), 0, length]),
+        _ => _ = encode::write_str_len(out, text.len() as u32).expect(IN_MEMORY),
+    }
     out.extend_from_slice(text);
 }
 
 /// Writes the head of a list of this many values.
 pub fn put_list(out: &mut Vec<u8>, count: usize) {
-    put_length(out, count, (0x90, 15), (0xdc, 0xdd));
+    encode::write_array_len(out, count as u32).expect(IN_MEMORY);
 }
 
 /// Writes the head of a map of this many pairs.
 pub fn put_map(out: &mut Vec<u8>, count: usize) {
-    put_length(out, count, (0x80, 15), (0xde, 0xdf));
-}
-
-/// Writes a length: inside the marker up to a limit, otherwise in two or four bytes after one of two other markers.
-fn put_length(out: &mut Vec<u8>, length: usize, (short, short_max): (u8, usize), (in_two, in_four): (u8, u8)) {
-    // Everything in the state is far smaller than 4 GiB.
-    let bytes = (length as u32).to_be_bytes();
-    match length {
-        _ if length <= short_max => out.push(short | length as u8),
-        0..=0xffff => {
-            out.push(in_two);
-            out.extend_from_slice(&bytes[2..]);
-        }
-        _ => {
-            out.push(in_four);
-            out.extend_from_slice(&bytes);
-        }
-    }
+    encode::write_map_len(out, count as u32).expect(IN_MEMORY);
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use quorate_archive::structs::{field, read_policy, read_role, read_token};
 use quorate_base::Backoff;
