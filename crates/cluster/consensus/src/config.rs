@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use quorate_base::metrics::Registry;
 
+use crate::error::StartError;
 use crate::protocol::NodeId;
 
 /// Who writes the log.
@@ -130,7 +131,7 @@ impl Config {
     }
 
     /// Returns the rule that a setting breaks, if any.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), StartError> {
         let rules: [(bool, &str); 13] = [
             (!self.id.is_nil(), "id must be set"),
             (self.heartbeat_ms > 0, "heartbeat_ms must be above 0"),
@@ -166,7 +167,7 @@ impl Config {
             ),
         ];
         match rules.iter().find(|(holds, _)| !holds) {
-            Some((_, rule)) => Err((*rule).to_owned()),
+            Some((_, rule)) => Err(StartError::Config((*rule).to_owned())),
             None => Ok(()),
         }
     }
@@ -207,11 +208,11 @@ mod tests {
     #[test]
     fn the_defaults_are_valid_with_log_files_of_any_size() {
         let config = Config::new(NodeId::from_u128(1), "/data");
-        assert_eq!(config.check(), Ok(()));
+        config.check().unwrap();
         for shift in 16..=31 {
-            assert_eq!(config.clone().with_segment_bytes(1 << shift).check(), Ok(()), "{shift}");
+            assert!(config.clone().with_segment_bytes(1 << shift).check().is_ok(), "{shift}");
         }
-        assert!(config.with_segment_bytes(1 << 15).check().unwrap_err().contains("segment_bytes"));
-        assert!(Config::default().check().unwrap_err().contains("id"));
+        assert!(config.with_segment_bytes(1 << 15).check().unwrap_err().to_string().contains("segment_bytes"));
+        assert!(Config::default().check().unwrap_err().to_string().contains("id must be set"));
     }
 }

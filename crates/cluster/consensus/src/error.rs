@@ -192,6 +192,11 @@ pub enum TransportError {
     Refused(RpcError),
 }
 
+/// Why the server has stopped.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct Stopped(pub(crate) String);
+
 /// Why consensus did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {

@@ -21,7 +21,7 @@ use crate::admission::{Admission, Gate, Transfer, reserve_room};
 use crate::application::Application;
 use crate::candidates::Candidates;
 use crate::config::Config;
-use crate::error::{BootstrapError, ChangeError, Outcome, ProposeError, RpcError};
+use crate::error::{BootstrapError, ChangeError, Outcome, ProposeError, RpcError, Stopped};
 use crate::lag::Lag;
 use crate::log::{Log, Room, command_bytes};
 use crate::metrics::ServedMetrics;
@@ -238,7 +238,7 @@ impl<A: Application> Consensus<A> {
             {
                 return Ok(current.meta.last);
             }
-            server.check_running().map_err(|reason| ChangeError::Stopped { reason })?;
+            server.check_running().map_err(|Stopped(reason)| ChangeError::Stopped { reason })?;
             let stopped = |fatal| ChangeError::Stopped { reason: server.reason(&fatal) };
             server.raft.trigger().snapshot().await.map_err(stopped)?;
             // One that was in progress already may cover less. Then the loop takes another.
@@ -365,10 +365,10 @@ impl Server {
     }
 
     /// `Err` with the reason if the server has stopped.
-    pub(crate) fn check_running(&self) -> Result<(), String> {
+    pub(crate) fn check_running(&self) -> Result<(), Stopped> {
         match &self.metrics.borrow_watched().running_state {
             Ok(()) => Ok(()),
-            Err(fatal) => Err(self.reason(fatal)),
+            Err(fatal) => Err(Stopped(self.reason(fatal))),
         }
     }
 
@@ -383,7 +383,7 @@ impl Server {
     }
 
     fn stopped_unknown(&self) -> ProposeError {
-        let reason = self.check_running().err().unwrap_or_else(|| "it is shutting down".to_owned());
+        let reason = self.check_running().err().map_or_else(|| "it is shutting down".to_owned(), |stopped| stopped.0);
         ProposeError::Stopped { reason, outcome: Outcome::Unknown }
     }
 

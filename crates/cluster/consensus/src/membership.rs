@@ -47,15 +47,20 @@ fn next(
     change: &MembershipChange,
     followers: &BTreeMap<NodeId, Follower>,
     election_ms_min: u64,
-) -> Result<Option<Membership>, String> {
+) -> Result<Option<Membership>, ChangeError> {
     let mut next = now.clone();
-    let [voters] = &mut next.voters[..] else { return Err("the voters are being replaced".to_owned()) };
-    let unknown = |id: &NodeId| format!("{id} is not a member");
+    let [voters] = &mut next.voters[..] else {
+        return Err(ChangeError::Refused("the voters are being replaced".to_owned()));
+    };
+    let unknown = |id: &NodeId| ChangeError::Refused(format!("{id} is not a member"));
     match change {
         MembershipChange::Add(id, member) => match now.members.get(id) {
             Some(present) if present == member => {}
             Some(present) => {
-                return Err(format!("{id} is a member already, as {} at {}", present.name, present.address));
+                return Err(ChangeError::Refused(format!(
+                    "{id} is a member already, as {} at {}",
+                    present.name, present.address
+                )));
             }
             None => drop(next.members.insert(*id, member.clone())),
         },
@@ -63,8 +68,11 @@ fn next(
         MembershipChange::Promote(id) => {
             now.members.get(id).ok_or_else(|| unknown(id))?;
             if voters.insert(*id) {
-                let follower = followers.get(id).ok_or_else(|| format!("{id} has not been reached yet"))?;
-                follower.check_ready(election_ms_min).map_err(|why| format!("{id} can't vote yet: {why}"))?;
+                let follower =
+                    followers.get(id).ok_or_else(|| ChangeError::Refused(format!("{id} has not been reached yet")))?;
+                follower
+                    .check_ready(election_ms_min)
+                    .map_err(|why| ChangeError::Refused(format!("{id} can't vote yet: {why}")))?;
             }
         }
         MembershipChange::Demote(id) => {
@@ -77,7 +85,7 @@ fn next(
         }
     }
     if voters.is_empty() {
-        return Err("no voter would be left".to_owned());
+        return Err(ChangeError::Refused("no voter would be left".to_owned()));
     }
     Ok((next != *now).then_some(next))
 }
@@ -123,16 +131,16 @@ impl Server {
             return Err(ChangeError::DiskFull);
         }
         let followers = self.followers();
-        let next = next(&now, change, &followers, self.config.election_ms_min).map_err(ChangeError::Refused)?;
+        let next = next(&now, change, &followers, self.config.election_ms_min)?;
         let Some(next) = next else { return Ok(at.as_ref().map(convert::log_id)) };
         #[cfg(feature = "sabotage")]
         let _intention = self.intentions.note(&next);
         if next.voters != now.voters
-            && let Err(why) = self.hear_majority(&next.voters[0]).await
+            && let Err(refusal) = self.hear_majority(&next.voters[0]).await
         {
             // A deposed leader gets no responses. The next attempt reports the new leader.
             let leads = self.leading_term().is_some();
-            return if leads { Err(ChangeError::Refused(why)) } else { Ok(None) };
+            return if leads { Err(refusal) } else { Ok(None) };
         }
         match self.write_membership(change, next, at).await {
             Ok(written) => Ok(Some(convert::log_id(&written.log_id))),
@@ -153,7 +161,7 @@ impl Server {
     /// Waits until a majority of these voters has answered something that was sent after this call. An answer from
     /// before doesn't count: the server that gave it may have died since, and voters without a living majority can't
     /// even be replaced.
-    async fn hear_majority(&self, voters: &BTreeSet<NodeId>) -> Result<(), String> {
+    async fn hear_majority(&self, voters: &BTreeSet<NodeId>) -> Result<(), ChangeError> {
         let asked = Instant::now();
         loop {
             let followers = self.followers();
@@ -164,7 +172,9 @@ impl Server {
             }
             if asked.elapsed() >= Duration::from_millis(self.config.election_ms_min) {
                 let voters = voters.len();
-                return Err(format!("only {living} of the {voters} voters would be there, and a majority is needed"));
+                return Err(ChangeError::Refused(format!(
+                    "only {living} of the {voters} voters would be there, and a majority is needed"
+                )));
             }
             tokio::time::sleep(RETRY).await;
         }
@@ -207,7 +217,11 @@ mod tests {
     }
 
     /// How a leader handles a change if these followers answer.
-    fn change(now: &Membership, change: MembershipChange, answering: &[u128]) -> Result<Option<Membership>, String> {
+    fn change(
+        now: &Membership,
+        change: MembershipChange,
+        answering: &[u128],
+    ) -> Result<Option<Membership>, ChangeError> {
         let follower = Follower { last_contact: Some(Instant::now()), ..Follower::default() };
         let followers = answering.iter().map(|number| (node(*number), follower)).collect();
         next(now, &change, &followers, ELECTION_MS)
@@ -244,9 +258,9 @@ mod tests {
         ];
         for (refused, answering, why) in refusals {
             let error = change(&membership(3, 4), refused, &answering).unwrap_err();
-            assert!(error.contains(why), "{error}");
+            assert!(error.to_string().contains(why), "{error}");
         }
         let last = change(&membership(1, 1), MembershipChange::Remove(node(1)), &[]).unwrap_err();
-        assert!(last.contains("no voter would be left"), "{last}");
+        assert!(last.to_string().contains("no voter would be left"), "{last}");
     }
 }

@@ -16,7 +16,7 @@ use openraft::rt::Instant as _;
 use tokio::time::Instant;
 
 use crate::application::Application;
-use crate::error::ReadError;
+use crate::error::{ReadError, Stopped};
 use crate::handle::{Consensus, Server, leader};
 use crate::promise::lease;
 use crate::protocol::LogId;
@@ -49,7 +49,7 @@ impl<A: Application> Consensus<A> {
     /// messages.
     pub async fn confirmed_read_index(&self) -> Result<u64, ReadError> {
         let server = &self.0;
-        server.check_running().map_err(|reason| ReadError::Stopped { reason })?;
+        server.check_running().map_err(|Stopped(reason)| ReadError::Stopped { reason })?;
         if server.leading_term().is_none() {
             return Err(ReadError::NotLeader { leader: server.known_leader() });
         }
@@ -83,7 +83,7 @@ impl<A: Application> Consensus<A> {
         if let Ok(Ok(_)) = tokio::time::timeout_at(deadline, applied.subscribe().wait_for(is_reached)).await {
             return Ok(());
         }
-        self.0.check_running().map_err(|reason| ReadError::Stopped { reason })?;
+        self.0.check_running().map_err(|Stopped(reason)| ReadError::Stopped { reason })?;
         Err(ReadError::Behind { read_index, applied: applied.borrow().map(|id| id.index) })
     }
 

@@ -10,7 +10,7 @@ use openraft::raft::TransferLeaderError;
 use tokio::time::Instant;
 
 use crate::admission::reserve_room;
-use crate::error::RpcError;
+use crate::error::{RpcError, Stopped};
 use crate::handle::Server;
 use crate::log::record_bytes;
 use crate::protocol::{
@@ -39,7 +39,7 @@ impl Server {
     }
 
     async fn answer_server(self: &Arc<Self>, from: NodeId, rpc: Rpc) -> Result<RpcReply, RpcError> {
-        self.check_running().map_err(|reason| RpcError::Stopped { reason })?;
+        self.check_running().map_err(|Stopped(reason)| RpcError::Stopped { reason })?;
         let sender = match &rpc {
             Rpc::Vote(request) | Rpc::PreVote(request) | Rpc::EarlyPreVote(request) => request.vote.node,
             Rpc::Heartbeat(request) | Rpc::AppendEntries(request) => request.vote.node,

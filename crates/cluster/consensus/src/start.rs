@@ -77,7 +77,7 @@ async fn start_on(
     transport: Arc<dyn Transport>,
     application: Box<dyn AnyApplication>,
 ) -> Result<Server, StartError> {
-    config.check().map_err(StartError::Config)?;
+    config.check()?;
     let lock = lock(&host, &config.directory)?;
     let metrics = Metrics::new(&config.metrics);
     let recent_syncs = metrics.log.recent_syncs.clone();

@@ -88,6 +88,19 @@ pub struct Follower {
 /// How many entries a server may lack and still be given a vote or leadership. It catches up within a few round trips.
 const LAG_MAX: u64 = 1024;
 
+/// Why a follower can't be given a vote or leadership.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NotReady {
+    #[error("it has lost its log; remove it and add it again")]
+    LostLog,
+    #[error("it does not answer")]
+    Silent,
+    #[error("it does not store what it receives")]
+    Stalled,
+    #[error("it is {0} entries behind")]
+    Behind(u64),
+}
+
 impl Follower {
     /// Whether it has answered a request that was sent within this time.
     pub(crate) fn answers_within(&self, time: Duration) -> bool {
@@ -95,13 +108,13 @@ impl Follower {
     }
 
     /// Whether it can be given a vote or leadership now, or why not.
-    pub(crate) fn check_ready(&self, election_ms_min: u64) -> Result<(), String> {
+    pub(crate) fn check_ready(&self, election_ms_min: u64) -> Result<(), NotReady> {
         let answers = self.answers_within(Duration::from_millis(election_ms_min));
         match self {
-            _ if self.has_lost_log => Err("it has lost its log; remove it and add it again".to_owned()),
-            _ if !answers => Err("it does not answer".to_owned()),
-            _ if self.is_stalled => Err("it does not store what it receives".to_owned()),
-            _ if self.lag > LAG_MAX => Err(format!("it is {} entries behind", self.lag)),
+            _ if self.has_lost_log => Err(NotReady::LostLog),
+            _ if !answers => Err(NotReady::Silent),
+            _ if self.is_stalled => Err(NotReady::Stalled),
+            _ if self.lag > LAG_MAX => Err(NotReady::Behind(self.lag)),
             _ => Ok(()),
         }
     }

@@ -107,7 +107,10 @@ impl Server {
         if let Some(to) = to {
             let refused = |why: String| ChangeError::Refused(format!("{to} can't lead: {why}"));
             let follower = followers.get(&to).ok_or_else(|| refused("it is not one of the other voters".to_owned()))?;
-            return follower.check_ready(self.config.election_ms_min).map(|()| vec![to]).map_err(refused);
+            return follower
+                .check_ready(self.config.election_ms_min)
+                .map(|()| vec![to])
+                .map_err(|why| refused(why.to_string()));
         }
         let mut ready: Vec<_> =
             followers.iter().filter(|(_, other)| other.check_ready(self.config.election_ms_min).is_ok()).collect();
