@@ -1,7 +1,7 @@
 //! Runs the operator's programs. Each gets the facts of a recovery in its environment, and for its placeholders.
 
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use quorate_topology::{ClusterFilter, HookKind, InstanceKey, Kind, Picture, Policy, Recovery};
@@ -19,6 +19,21 @@ const OUTPUT_BYTES_MAX: usize = 500;
 const OUTPUT_TIMEOUT: Duration = Duration::from_millis(50);
 /// The pause before a hook is run again.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+/// Why a hook has failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum HookError {
+    #[error("it names no program")]
+    NoProgram,
+    #[error("it can't be started: {0}")]
+    Start(std::io::Error),
+    #[error(transparent)]
+    Wait(std::io::Error),
+    #[error("it was killed after {after:?}. {output}")]
+    Killed { after: Duration, output: String },
+    #[error("{status}. {output}")]
+    Failed { status: ExitStatus, output: String },
+}
 
 /// What a hook learns: placeholders, with the names of variables after `ORC_` and `QUORATE_`, and values.
 #[derive(Clone, Debug)]
@@ -161,21 +176,21 @@ pub(crate) fn missing_program(hook: &Hook) -> Option<&str> {
 }
 
 /// Runs a hook until it succeeds or has no retry left. Returns the start of its output, or why it has failed.
-pub(crate) async fn run(hook: &Hook, facts: &Facts) -> Result<String, String> {
+pub(crate) async fn run(hook: &Hook, facts: &Facts) -> Result<String, HookError> {
     for _ in 0..hook.retries {
         match run_once(hook, facts).await {
             Ok(output) => return Ok(output),
-            Err(reason) => tracing::warn!(reason, "hook failed; retrying"),
+            Err(reason) => tracing::warn!(%reason, "hook failed; retrying"),
         }
         sleep(RETRY_PAUSE).await;
     }
     run_once(hook, facts).await
 }
 
-async fn run_once(hook: &Hook, facts: &Facts) -> Result<String, String> {
-    let mut command = facts.command(&hook.command).ok_or("it names no program")?;
+async fn run_once(hook: &Hook, facts: &Facts) -> Result<String, HookError> {
+    let mut command = facts.command(&hook.command).ok_or(HookError::NoProgram)?;
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
-    let mut child = command.spawn().map_err(|error| format!("it can't be started: {error}"))?;
+    let mut child = command.spawn().map_err(HookError::Start)?;
     let mut group = Group(child.id().and_then(|id| Pid::from_raw(id.cast_signed())));
     let stdout = child.stdout.take();
     let stderr = child.stderr.take();
@@ -190,11 +205,11 @@ async fn run_once(hook: &Hook, facts: &Facts) -> Result<String, String> {
         }
     };
     let output = String::from_utf8_lossy(&[output, errors].join(&b' ')).trim().to_owned();
-    let status = status.map_err(|_| format!("it was killed after {:?}. {output}", hook.timeout))?;
+    let status = status.map_err(|_| HookError::Killed { after: hook.timeout, output: output.clone() })?;
     group.0 = None;
-    match status.map_err(|error| error.to_string())? {
+    match status.map_err(HookError::Wait)? {
         status if status.success() => Ok(output),
-        status => Err(format!("{status}. {output}")),
+        status => Err(HookError::Failed { status, output }),
     }
 }
 
@@ -245,13 +260,13 @@ mod tests {
     async fn a_failure_has_the_status_and_the_start_of_the_output() {
         let reason =
             run(&shell("head -c 1000000 /dev/zero | tr '\\0' x; echo no >&2; exit 3"), &facts()).await.unwrap_err();
-        assert_eq!(reason, format!("exit status: 3. {} no", "x".repeat(OUTPUT_BYTES_MAX)));
+        assert_eq!(reason.to_string(), format!("exit status: 3. {} no", "x".repeat(OUTPUT_BYTES_MAX)));
     }
 
     #[tokio::test]
     async fn a_hook_that_takes_too_long_is_killed_but_its_children_may_outlive_one_that_ends() {
         let late = Hook { timeout: Duration::from_millis(50), ..shell("sleep 600") };
-        assert!(run(&late, &facts()).await.unwrap_err().starts_with("it was killed after 50ms"));
+        assert!(run(&late, &facts()).await.unwrap_err().to_string().starts_with("it was killed after 50ms"));
         assert_eq!(run(&shell("sleep 2 & echo done"), &facts()).await.unwrap(), "done");
     }
 }

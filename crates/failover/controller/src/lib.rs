@@ -32,7 +32,7 @@ pub use controller::{Controller, Reservation};
 pub use error::Error;
 pub use hooks::command_hint;
 pub use lease::Lease;
-pub use mirror::Mirror;
+pub use mirror::{Mirror, MirrorError};
 pub use plan::Plan;
 pub use progress::{Moves, Progress};
 pub use refactor::{Refactored, Refactoring, may_move};

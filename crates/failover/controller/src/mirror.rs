@@ -26,10 +26,15 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most keys of a cluster's former aliases that wait to be deleted. Consul takes 64 operations at once.
 const STALE_KEYS_MAX: usize = 50;
 
+/// Why the keys were not copied.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct MirrorError(pub String);
+
 /// A second store for the keys.
 pub trait Mirror: Send + Sync {
     /// Sets the keys that have a value, and deletes the others; all or none. The error is for the log.
-    fn write(&self, keys: Vec<(String, Option<Bytes>)>) -> BoxFuture<'_, Result<(), String>>;
+    fn write(&self, keys: Vec<(String, Option<Bytes>)>) -> BoxFuture<'_, Result<(), MirrorError>>;
 }
 
 /// What is to be written for each cluster, and when. Pure.
@@ -101,7 +106,7 @@ pub(crate) async fn keep(controller: &Controller, mirror: &dyn Mirror) {
         }
         let Some(entry) = schedule.next() else { continue };
         let written = timeout(WRITE_TIMEOUT, mirror.write(entry.writes())).await;
-        let written = written.unwrap_or_else(|_| Err(format!("no answer within {WRITE_TIMEOUT:?}")));
+        let written = written.unwrap_or_else(|_| Err(MirrorError(format!("no answer within {WRITE_TIMEOUT:?}"))));
         let was_failing = std::mem::replace(&mut is_failing, written.is_err());
         match written {
             Ok(()) => {
@@ -114,7 +119,7 @@ pub(crate) async fn keep(controller: &Controller, mirror: &dyn Mirror) {
                 entry.failed(Instant::now());
                 controller.metrics().failed_mirror_writes.increment();
                 if !was_failing {
-                    warn!(error, "the separate Consul was not updated, and may name an old primary");
+                    warn!(%error, "the separate Consul was not updated, and may name an old primary");
                 }
             }
         }

@@ -13,6 +13,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{info, warn};
 
+use crate::Error;
 use crate::controller::{Context, Controller};
 use crate::messages::{Message, Orders, Report};
 
@@ -101,7 +102,7 @@ impl Observer {
                 }
                 Err(reason) if !has_complained && self.shared().ordered_at.elapsed() > COMPLAIN_AFTER => {
                     has_complained = true;
-                    warn!(reason, "can't report database health to a leader; failover is unavailable");
+                    warn!(%reason, "can't report database health to a leader; failover is unavailable");
                 }
                 Err(_) => {}
             }
@@ -109,12 +110,12 @@ impl Observer {
         }
     }
 
-    async fn report(&self, report: Report) -> Result<Orders, String> {
+    async fn report(&self, report: Report) -> Result<Orders, Error> {
         let asked = timeout(REPORT_TIMEOUT, self.context.node.ask_controller(Message::Report(report).encode())).await;
-        let answer = asked.map_err(|_| "no answer in time".to_owned())?.map_err(|refusal| refusal.to_string())?;
+        let answer = asked.map_err(|_| Error::cluster("no answer in time"))?.map_err(Error::cluster)?;
         match Message::decode(&answer) {
             Message::Orders(orders) => Ok(orders),
-            other => Err(other.into_failure()),
+            other => Err(Error::Cluster(other.into_failure())),
         }
     }
 

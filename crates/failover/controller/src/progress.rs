@@ -5,6 +5,8 @@ use std::sync::{Mutex, MutexGuard};
 use quorate_base::panics::OrAbort as _;
 use quorate_topology::{InstanceKey, Refused};
 
+use crate::Error;
+
 /// How many moves are remembered. Each has a few dozen steps at most.
 const MOVES_MAX: usize = 100;
 
@@ -19,7 +21,7 @@ pub struct Progress {
     /// What has happened, and when.
     pub steps: Vec<(u64, String)>,
     /// `None` while it runs.
-    pub outcome: Option<Result<(), String>>,
+    pub outcome: Option<Result<(), Error>>,
 }
 
 /// The latest moves.

@@ -50,7 +50,8 @@ impl Controller {
         let request = Request { kind: Kind::Takeover, key, candidate, runs_hooks: true, who: who.to_owned() };
         let mut recovery = requested(&request, picture, self.policy())?;
         let has_hooks = |kind| !self.hooks(kind).is_empty();
-        let (successor, steps) = recovery.clone().plan_takeover(picture, self.policy(), has_hooks).map_err(Refused)?;
+        let (successor, steps) =
+            recovery.clone().plan_takeover(picture, self.policy(), has_hooks).map_err(Refused::from)?;
         recovery.designated = Some(successor.clone());
         Ok((recovery, Plan { steps, successor: Some(successor) }))
     }

@@ -8,6 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, StatusCode, header};
+use quorate_topology::Refused;
 
 use crate::answer::Answer;
 use crate::arguments::Arguments;
@@ -82,7 +83,7 @@ fn check_method(method: &Method, handler: Handler, settings: &Settings) -> Resul
 }
 
 /// The filters for the clusters that a request may change, or why it may change nothing.
-fn changeable(headers: &HeaderMap, identity: Option<Identity>, settings: &Settings) -> Result<Vec<String>, String> {
+fn changeable(headers: &HeaderMap, identity: Option<Identity>, settings: &Settings) -> Result<Vec<String>, Refused> {
     // A browser adds a stored password or a proxy's cookie to whatever a page makes it send.
     // Over plain HTTP, only its language shows that a GET comes from a browser.
     let is_plain_browser = headers.contains_key(header::ACCEPT_LANGUAGE) && !headers.contains_key("sec-fetch-mode");
@@ -90,11 +91,13 @@ fn changeable(headers: &HeaderMap, identity: Option<Identity>, settings: &Settin
         || headers.get("sec-fetch-site").map_or(is_plain_browser, |site| site != "none");
     let all = || vec!["*".to_owned()];
     match identity {
-        _ if settings.is_read_only => Err("failover.api.read_only is set on this server".to_owned()),
-        _ if is_from_page => Err("a web page may not change anything".to_owned()),
+        _ if settings.is_read_only => Err(Refused("failover.api.read_only is set on this server".to_owned())),
+        _ if is_from_page => Err(Refused("a web page may not change anything".to_owned())),
         None if settings.allows_anonymous_mutations => Ok(all()),
-        None => Err("changes need a user in failover.api, or else failover.api.allow_anonymous_mutations".to_owned()),
-        Some(Identity { name, user }) if user.access == Access::Read => Err(format!("{name} may only read")),
+        None => Err(Refused(
+            "changes need a user in failover.api, or else failover.api.allow_anonymous_mutations".to_owned(),
+        )),
+        Some(Identity { name, user }) if user.access == Access::Read => Err(Refused(format!("{name} may only read"))),
         Some(Identity { user, .. }) if user.clusters.is_empty() => Ok(all()),
         Some(Identity { user, .. }) => Ok(user.clusters.iter().map(|filter| filter.text().to_owned()).collect()),
     }

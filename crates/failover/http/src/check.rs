@@ -64,6 +64,6 @@ async fn review(cluster: &Cluster, picture: &Picture, controller: &Controller) -
     };
     let cluster_alias = cluster.alias.clone();
     let cluster_name = cluster.primary.clone();
-    let (successor, obstacle) = (successor.clone().ok(), successor.err());
+    let (successor, obstacle) = (successor.clone().ok(), successor.err().map(|error| error.to_string()));
     Report { cluster_alias, cluster_name, status, outage, successor, obstacle, problems, risks }
 }

@@ -5,6 +5,8 @@ use std::io;
 use quorate_topology::{ProbeError, Symptom};
 use rustix::io::Errno;
 
+use crate::reading::ReadingError;
+
 /// Why a connection or a statement failed.
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
@@ -34,6 +36,12 @@ impl From<String> for Failure {
 impl From<&str> for Failure {
     fn from(message: &str) -> Self {
         message.to_owned().into()
+    }
+}
+
+impl From<ReadingError> for Failure {
+    fn from(error: ReadingError) -> Self {
+        error.to_string().into()
     }
 }
 

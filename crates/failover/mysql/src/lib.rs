@@ -60,7 +60,7 @@ use quorate_topology::{
 use crate::connection::Connector;
 use crate::heartbeat::Writer;
 use crate::probe::{Kept, Probe};
-pub use crate::reading::Answers;
+pub use crate::reading::{Answers, ReadingError};
 pub use crate::settings::*;
 pub use crate::wire::read_packets;
 

@@ -41,7 +41,7 @@ pub(crate) struct Logins {
 impl Logins {
     pub(crate) fn new(settings: &Settings, host: Host) -> Result<Arc<Self>, InvalidSettings> {
         let mode = settings.tls.mode;
-        let tls = (mode != TlsMode::Off).then(|| tls::connector(&settings.tls)).transpose().map_err(InvalidSettings)?;
+        let tls = (mode != TlsMode::Off).then(|| tls::connector(&settings.tls)).transpose()?;
         Ok(Arc::new(Self { account: settings.account.clone(), mode, tls, host, abandoned: watch::Sender::default() }))
     }
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use quorate_topology::{
-    Binlog, BinlogFormat, Channel, Events, Flavor, Group, GroupKind, Gtids, Instance, InstanceKey, Position, SemiSync,
-    Thread, ThreadError, Version,
+    Binlog, BinlogFormat, Channel, Events, Flavor, Group, GroupKind, Gtids, Instance, InstanceKey, InvalidGtid,
+    Position, SemiSync, Thread, ThreadError, Version,
 };
 
 use crate::dialect::TRIAL_CHANNEL;
@@ -16,6 +16,15 @@ use crate::{Naming, ReplicaSearch, options};
 const CHANNELS_MAX: usize = 256;
 /// The most replicas or group members that are named for one server.
 const NEIGHBOURS_MAX: usize = 1_024;
+
+/// Why a server's answers don't describe an instance.
+#[derive(Debug, thiserror::Error)]
+pub enum ReadingError {
+    #[error("the server has not given its server_id")]
+    NoServerId,
+    #[error("the server's answer can't be read: {0}")]
+    Gtids(InvalidGtid),
+}
 
 /// What a server has answered to the statements of one probe.
 #[derive(Clone, Debug, Default)]
@@ -60,9 +69,9 @@ impl Answers {
     }
 
     /// The server that has given them, without labels and writes. Fails with a sentence if they can't be read.
-    pub fn instance(&self, naming: Naming, search: ReplicaSearch) -> Result<Instance, String> {
+    pub fn instance(&self, naming: Naming, search: ReplicaSearch) -> Result<Instance, ReadingError> {
         let variables = self.variables.first();
-        let server_id = variables.number("server_id").ok_or("the server has not given its server_id")?;
+        let server_id = variables.number("server_id").ok_or(ReadingError::NoServerId)?;
         let uuid = variables.text("server_uuid");
         let executed = self.executed()?;
         Ok(Instance {
@@ -150,7 +159,7 @@ impl Answers {
         self.channel_rows().all(|row| is_replica(row.get("source_server_id")))
     }
 
-    pub(crate) fn executed(&self) -> Result<Gtids, String> {
+    pub(crate) fn executed(&self) -> Result<Gtids, ReadingError> {
         Ok(gtids(self.gtids.first(), "executed")?.union(&gtids(self.gtids.first(), "applied")?))
     }
 
@@ -159,7 +168,7 @@ impl Answers {
         gtids(self.gtids.first(), if self.is_mariadb() { "applied" } else { "purged" }).unwrap_or_default()
     }
 
-    pub(crate) fn channels(&self) -> Result<Vec<Channel>, String> {
+    pub(crate) fn channels(&self) -> Result<Vec<Channel>, ReadingError> {
         let executed = self.executed()?;
         let mut channels =
             self.channel_rows().map(|row| self.channel(row, &executed)).collect::<Result<Vec<_>, _>>()?;
@@ -202,7 +211,7 @@ impl Answers {
         self.channels.iter().filter(is_plain).take(CHANNELS_MAX)
     }
 
-    fn channel(&self, row: Row, executed: &Gtids) -> Result<Channel, String> {
+    fn channel(&self, row: Row, executed: &Gtids) -> Result<Channel, ReadingError> {
         let either = |mariadb, mysql| if self.is_mariadb() { mariadb } else { mysql };
         let name = row.text(either("connection_name", "channel_name"));
         let heartbeats = self.heartbeats.iter().find(|it| it.get("channel_name") == name).unwrap_or(row);
@@ -368,8 +377,8 @@ fn has_read_all(channel: Row) -> bool {
     channel.get("replica_sql_running_state").contains("has read all relay log")
 }
 
-fn gtids(row: Row, name: &str) -> Result<Gtids, String> {
-    Gtids::parse(row.get(name)).map_err(|error| format!("the server's answer can't be read: {error}"))
+fn gtids(row: Row, name: &str) -> Result<Gtids, ReadingError> {
+    Gtids::parse(row.get(name)).map_err(ReadingError::Gtids)
 }
 
 fn key(row: Row, host: &str, port: &str) -> Option<InstanceKey> {

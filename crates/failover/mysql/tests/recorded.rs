@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use quorate_mysql::{Answers, Naming, ReplicaSearch};
+use quorate_mysql::{Answers, Naming, ReadingError, ReplicaSearch};
 use quorate_topology::Instance;
 
 fn recording(name: &str) -> String {
     std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/answers").join(name)).unwrap()
 }
 
-fn read(recording: &str) -> Result<Instance, String> {
+fn read(recording: &str) -> Result<Instance, ReadingError> {
     Answers::from_recording(recording).instance(Naming::ReportHost, ReplicaSearch::Reported)
 }
 

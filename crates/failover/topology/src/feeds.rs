@@ -1,7 +1,7 @@
 //! The channels by which a primary replicates from outside its cluster, and whether its successor can take them over.
 
 use crate::recovery::Feed;
-use crate::{Action, Channel, Flavor, Instance, InstanceKey, Picture, Resume};
+use crate::{Action, Channel, Flavor, Instance, InstanceKey, Picture, RecoveryError, Resume};
 
 impl Feed {
     /// What sets it up on a new primary.
@@ -13,7 +13,7 @@ impl Feed {
 
 impl Picture {
     /// Each channel from outside that a primary uses; or why it can't be moved. One that somebody has stopped is left out.
-    pub(crate) fn feeds(&self, primary: &InstanceKey) -> Vec<Result<Feed, String>> {
+    pub(crate) fn feeds(&self, primary: &InstanceKey) -> Vec<Result<Feed, RecoveryError>> {
         let Some(instance) = self.instance(primary) else { return Vec::new() };
         let used = instance.channels.iter().filter(|it| !it.is_unused());
         let feeds = used.filter_map(|channel| {
@@ -22,7 +22,7 @@ impl Picture {
             let cluster = |key| self.registry.server(key).map(|it| it.cluster);
             let is_outside = cluster(source_key) != cluster(primary) || !self.ancestors(source_key).contains(&primary);
             is_outside.then(|| match self.obstacle_to_moving(channel, primary, instance) {
-                Some(obstacle) => Err(format!("{primary} replicates from {source}, and {obstacle}")),
+                Some(obstacle) => Err(format!("{primary} replicates from {source}, and {obstacle}").into()),
                 None => {
                     Ok(Feed { channel: channel.name.clone(), source: source.clone(), options: channel.options.clone() })
                 }

@@ -4,7 +4,7 @@ use crate::analysis::{Code, Counts, Finding, Remedy, Role, analyse};
 use crate::recovery::{Fate, HookKind, Kind, Recovery};
 use crate::registry::{Cluster, Refused};
 use crate::setup::{likely_successor, new_recovery};
-use crate::{Duty, GroupKind, Instance, InstanceKey, Picture, Policy, Resume, Thread, Verdict};
+use crate::{Duty, GroupKind, Instance, InstanceKey, Picture, Policy, RecoveryError, Resume, Thread, Verdict};
 
 /// The pause after a recovery has failed. It doubles with each further failure.
 const RETRY_MS: u64 = 2_000;
@@ -102,14 +102,14 @@ pub fn hindrance(finding: &Finding, picture: &Picture, policy: &Policy) -> Optio
 }
 
 /// The server that would be promoted if a cluster's primary died now, or why none would.
-pub fn forecast(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Result<InstanceKey, String> {
+pub fn forecast(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Result<InstanceKey, RecoveryError> {
     let key = cluster.primary.clone();
     let code = Some(Code::DeadPrimary);
     let remedy = Some(Remedy::Promote);
     check_ungrouped(&key, picture)?;
     let server = picture.registry.server(&key);
     if server.is_some_and(|it| it.maintenance.is_some()) || crate::policy::is_listed(&policy.never_recovered, &key) {
-        return Err("the primary is in maintenance, or never_recover lists it".to_owned());
+        return Err("the primary is in maintenance, or never_recover lists it".into());
     }
     let finding = Finding {
         key,
@@ -126,17 +126,17 @@ pub fn forecast(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Result
     };
     let successor = likely_successor(cluster, picture, policy).and_then(|successor| {
         let has_witness = picture.replicas(&cluster.primary).iter().any(is_witness);
-        has_witness.then_some(successor).ok_or("no receiver runs, so no replica would notice its death".to_owned())
+        has_witness.then_some(successor).ok_or("no receiver runs, so no replica would notice its death".into())
     });
     match (hindrance(&finding, picture, policy), successor) {
         (None, successor) => successor,
-        (Some(hindrance), Ok(_)) => Err(hindrance.to_string()),
-        (Some(hindrance), Err(reason)) => Err(format!("{hindrance}; also, {reason}")),
+        (Some(hindrance), Ok(_)) => Err(hindrance.to_string().into()),
+        (Some(hindrance), Err(reason)) => Err(format!("{hindrance}; also, {reason}").into()),
     }
 }
 
 /// Refuses if a group decides who writes.
-fn check_ungrouped(primary: &InstanceKey, picture: &Picture) -> Result<(), String> {
+fn check_ungrouped(primary: &InstanceKey, picture: &Picture) -> Result<(), RecoveryError> {
     let reason = match picture.group_kind(primary) {
         None => return Ok(()),
         Some(GroupKind::Replication) => {
@@ -144,7 +144,7 @@ fn check_ungrouped(primary: &InstanceKey, picture: &Picture) -> Result<(), Strin
         }
         Some(GroupKind::Galera) => "it is a node of a Galera cluster, which is only watched",
     };
-    Err(reason.to_owned())
+    Err(reason.into())
 }
 
 /// The recovery that a finding starts. If it is hindered: one that only announces the failure, once.
@@ -182,7 +182,7 @@ pub fn requested(request: &Request, picture: &Picture, policy: &Policy) -> Resul
     let cluster = picture.registry.cluster_of(key).ok_or_else(|| Refused::unknown(key))?;
     let mut recovery = match request.kind {
         Kind::Forced | Kind::Takeover => {
-            check_ungrouped(&cluster.primary, picture).map_err(Refused)?;
+            check_ungrouped(&cluster.primary, picture)?;
             new_recovery(request.kind, &cluster.primary, cluster, picture)
         }
         Kind::Failover | Kind::Rehome | Kind::Detection => {

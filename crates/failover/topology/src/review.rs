@@ -1,6 +1,8 @@
 //! What `check` says about a cluster, as far as the picture tells. It asks the same questions as a failover does.
 
-use crate::{Cluster, Doubt, Duty, GroupKind, Instance, InstanceKey, Picture, Policy, Writes, forecast, outage};
+use crate::{
+    Cluster, Doubt, Duty, GroupKind, Instance, InstanceKey, Picture, Policy, RecoveryError, Writes, forecast, outage,
+};
 
 /// The state of a cluster, and what should be mended. Each line names its server and a remedy.
 #[derive(Clone, Debug)]
@@ -8,7 +10,7 @@ pub struct Review {
     /// Why it takes no writes.
     pub outage: Option<String>,
     /// The server that would be promoted if the primary died now, or why none would.
-    pub successor: Result<InstanceKey, String>,
+    pub successor: Result<InstanceKey, RecoveryError>,
     /// Whether it would get a new primary, from us or from its group.
     pub would_fail_over: bool,
     /// Whether a former primary may be taking writes too.

@@ -1,10 +1,14 @@
 //! Makes the record with which a recovery, or its rehearsal, begins.
 
 use crate::recovery::{Kind, Recovery, Step};
-use crate::{Cluster, Events, InstanceKey, Picture, Policy, members};
+use crate::{Cluster, Events, InstanceKey, Picture, Policy, RecoveryError, members};
 
 /// The server that would be promoted if a cluster's primary died now and nothing hindered the recovery.
-pub(crate) fn likely_successor(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Result<InstanceKey, String> {
+pub(crate) fn likely_successor(
+    cluster: &Cluster,
+    picture: &Picture,
+    policy: &Policy,
+) -> Result<InstanceKey, RecoveryError> {
     new_recovery(Kind::Failover, &cluster.primary, cluster, picture).rehearse(picture, policy)
 }
 

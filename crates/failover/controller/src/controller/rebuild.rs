@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use quorate_topology::{
-    Action, AuditEntry, Gtids, HookKind, Instance, InstanceKey, Picture, RebuildPlan, Refused, Resume, Surplus,
-    due_rebuilds, plan_rebuild,
+    Action, AuditEntry, Gtids, HookKind, Instance, InstanceKey, Picture, RebuildPlan, RecoveryError, Refused, Resume,
+    Surplus, due_rebuilds, plan_rebuild,
 };
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
@@ -64,8 +64,8 @@ impl Controller {
     fn spawn_rebuild(&self, who: String, plan: RebuildPlan) {
         let this = self.clone();
         self.spawn(async move {
-            let outcome = Rebuilding { controller: &this, plan: &plan }.run().await.map_err(|error| error.to_string());
-            this.end_rebuild(who, &plan.key, outcome).await;
+            let outcome = Rebuilding { controller: &this, plan: &plan }.run().await;
+            this.end_rebuild(who, &plan.key, outcome.map_err(|error| error.to_string().into())).await;
         });
     }
 
@@ -85,7 +85,7 @@ impl Controller {
         }
     }
 
-    async fn end_rebuild(&self, who: String, key: &InstanceKey, outcome: Result<(), String>) {
+    async fn end_rebuild(&self, who: String, key: &InstanceKey, outcome: Result<(), RecoveryError>) {
         let message = outcome.as_ref().map_or_else(|reason| format!("failed: {reason}"), |()| "done".to_owned());
         if outcome.is_err() {
             self.metrics().failed_rebuilds.increment();

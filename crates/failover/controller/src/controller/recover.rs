@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 use quorate_topology::{
-    AuditEntry, Event, Finding, HookKind, InstanceKey, Kind, Picture, Recovery, Refused, Registry, Request, Task,
-    TaskResult, Work, analyse, hindrance, react, requested,
+    AuditEntry, Event, Finding, HookKind, InstanceKey, Kind, Picture, Recovery, RecoveryError, Refused, Registry,
+    Request, Task, TaskResult, Work, analyse, hindrance, react, requested,
 };
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
@@ -65,7 +65,7 @@ impl Controller {
     pub async fn announce_take_primary(&self, old: &InstanceKey, new: &InstanceKey) {
         for hook in self.hooks(HookKind::PostTakePrimary) {
             if let Err(reason) = self.run_hook(hook, Facts::of_servers(old, Some(new))).await {
-                warn!(reason, "post_take_primary hook failed");
+                warn!(%reason, "post_take_primary hook failed");
             }
         }
     }
@@ -255,18 +255,18 @@ impl Controller {
         self.settings().hooks.get(&kind).map_or(&[], Vec::as_slice)
     }
 
-    async fn run_hook(&self, hook: &Hook, facts: Facts) -> Result<String, String> {
+    async fn run_hook(&self, hook: &Hook, facts: Facts) -> Result<String, RecoveryError> {
         let this = self.clone();
         let own = hook.clone();
         let run =
             async move { hooks::run(&own, &facts).await.inspect_err(|_| this.metrics().failed_hooks.increment()) };
         if !hook.is_background {
-            return run.await;
+            return run.await.map_err(|error| error.to_string().into());
         }
         // It counts as done, so nobody would run it again: it goes on after this term.
         self.0.context.host.spawn(async move {
             if let Err(reason) = run.await {
-                warn!(reason, "background hook failed");
+                warn!(%reason, "background hook failed");
             }
         });
         Ok("started in the background".to_owned())

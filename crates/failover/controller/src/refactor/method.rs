@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use quorate_topology::{Channel, Duty, Flavor, Instance, InstanceKey, Picture, PromotionRule, Thread};
+use quorate_topology::{Channel, Duty, Flavor, Instance, InstanceKey, Picture, PromotionRule, Refused, Thread};
 
 /// The methods that an operator allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,8 +33,8 @@ pub(super) fn choose(
     key: &InstanceKey,
     below: &InstanceKey,
     means: Means,
-) -> Result<Method, String> {
-    let answer = |key| picture.instance(key).ok_or_else(|| format!("{key} has not answered"));
+) -> Result<Method, Refused> {
+    let answer = |key| picture.instance(key).ok_or_else(|| Refused(format!("{key} has not answered")));
     let replica = answer(key)?;
     let source = answer(below)?;
     let parent = source_of(picture, key);
@@ -56,7 +56,7 @@ pub(super) fn choose(
     ];
     let obstacle = obstacles.into_iter().find_map(|(applies, obstacle)| applies.then_some(obstacle));
     let obstacle = obstacle.or_else(|| if is_same { None } else { obstacle_between(replica, source) });
-    let refusal = |reason: &str| Err(format!("{key} can't replicate from {below}: {reason}"));
+    let refusal = |reason: &str| Err(Refused(format!("{key} can't replicate from {below}: {reason}")));
     if let Some(obstacle) = obstacle {
         return refusal(obstacle);
     }

@@ -90,7 +90,7 @@ impl<A: Access> Work<'_, A> {
     ) -> Result<(Arc<Instance>, Method), Error> {
         let replica = self.probe(key).await?;
         let source = self.probe(below).await?;
-        let method = choose(&self.picture(), key, below, means).map_err(refused)?;
+        let method = choose(&self.picture(), key, below, means)?;
         check_move((key, &replica), (below, &source), &method)?;
         Ok((replica, method))
     }

@@ -75,7 +75,7 @@ impl Controller {
         // Whoever sees the outcome must also see the server as it is now.
         drop(self.probe(key).await);
         self.note_refactoring(&who, key, &decided.refactoring(), &result).await;
-        self.moves().update(&id, |it| it.outcome = Some(result.map(drop).map_err(|error| error.to_string())));
+        self.moves().update(&id, |it| it.outcome = Some(result.map(drop)));
     }
 
     /// Adds an action that has succeeded to the progress of a move.

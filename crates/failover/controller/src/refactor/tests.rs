@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_topology::Refused;
 use quorate_topology::*;
 
 use super::method::*;
@@ -45,13 +46,13 @@ fn by_gtids(_: &str, instance: &mut Instance) {
     instance.channels.iter_mut().for_each(|channel| channel.uses_gtids = true);
 }
 
-fn method(picture: &Picture, replica: &str, below: &str) -> Result<Method, String> {
+fn method(picture: &Picture, replica: &str, below: &str) -> Result<Method, Refused> {
     choose(picture, &key(replica), &key(below), Means::Any)
 }
 
 #[track_caller]
-fn assert_refused(result: Result<Method, String>, reason: &str) {
-    assert!(result.as_ref().is_err_and(|message| message.contains(reason)), "{result:?}");
+fn assert_refused(result: Result<Method, Refused>, reason: &str) {
+    assert!(result.as_ref().is_err_and(|message| message.to_string().contains(reason)), "{result:?}");
 }
 
 #[test]

@@ -41,7 +41,7 @@ pub(super) fn one(cluster: &Cluster, picture: &Picture, policy: &Policy, onsets:
     });
     let details = json!({
         "Successor": successor.as_ref().ok(),
-        "NoSuccessorReason": successor.as_ref().err(),
+        "NoSuccessorReason": successor.as_ref().err().map(ToString::to_string),
         "Servers": servers.collect::<Value>(),
     });
     merged([summary(cluster, health, picture), details])

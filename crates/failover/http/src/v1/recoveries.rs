@@ -1,8 +1,10 @@
 //! The JSON of recoveries and of operations.
 
+use std::error::Error;
+
 use quorate_api::acl::Time;
 use quorate_failover::Progress;
-use quorate_topology::{InstanceKey, Kind, Opinion, RecordedVote, Recovery, Registry};
+use quorate_topology::{InstanceKey, Kind, Opinion, RecordedVote, Recovery, RecoveryError, Registry};
 use serde_json::{Value, json};
 
 /// What the id of a takeover starts with, before that of its recovery.
@@ -26,7 +28,7 @@ pub(super) fn recovery(recovery: &Recovery, registry: &Registry) -> Value {
         "Failed": recovery.failed,
         "Successor": recovery.successor,
         "State": state(outcome.as_ref()),
-        "Error": outcome.and_then(Result::err),
+        "Error": outcome.and_then(Result::err).map(|error| error.to_string()),
         "RequestedBy": recovery.requested_by,
         "Started": time(recovery.started_ms),
         "Ended": recovery.ended_ms.map(time),
@@ -57,17 +59,17 @@ fn vote(vote: &RecordedVote) -> Value {
 }
 
 /// `None` while it runs.
-fn outcome(recovery: &Recovery) -> Option<Result<(), String>> {
+fn outcome(recovery: &Recovery) -> Option<Result<(), RecoveryError>> {
     recovery.ended_ms.map(|_| match (&recovery.failure, &recovery.successor) {
-        (Some(failure), _) => Err(failure.clone()),
+        (Some(failure), _) => Err(failure.clone().into()),
         (None, Some(successor)) if !recovery.faults.is_empty() => {
-            Err(format!("{successor} has taken over, but {}", recovery.faults.join("; ")))
+            Err(format!("{successor} has taken over, but {}", recovery.faults.join("; ")).into())
         }
         (None, _) => Ok(()),
     })
 }
 
-fn state(outcome: Option<&Result<(), String>>) -> &'static str {
+fn state<E>(outcome: Option<&Result<(), E>>) -> &'static str {
     match outcome {
         None => "running",
         Some(Ok(())) => "succeeded",
@@ -103,7 +105,7 @@ fn operation(
     id: &str,
     name: &str,
     log: &[(u64, String)],
-    outcome: Option<Result<(), String>>,
+    outcome: Option<Result<(), impl Error>>,
     recovery: Option<u64>,
 ) -> Value {
     json!({
@@ -111,7 +113,7 @@ fn operation(
         "Name": name,
         "State": state(outcome.as_ref()),
         "Steps": steps(log),
-        "Error": outcome.and_then(Result::err),
+        "Error": outcome.and_then(Result::err).map(|error| error.to_string()),
         "Recovery": recovery,
     })
 }

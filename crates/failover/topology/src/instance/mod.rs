@@ -21,8 +21,22 @@ pub use self::semi_sync::SemiSync;
 pub use self::version::{Flavor, Version};
 use crate::{Gtids, InstanceKey};
 
-/// The obstacle that the last step of each upgrade meets.
-pub(crate) const NEWER_SOURCE: &str = "the source is of a newer release";
+/// Why one server can't replicate from another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Obstacle {
+    /// The last step of each upgrade meets this one.
+    NewerSource,
+    Other(&'static str),
+}
+
+impl Obstacle {
+    pub(crate) fn text(self) -> &'static str {
+        match self {
+            Self::NewerSource => "the source is of a newer release",
+            Self::Other(text) => text,
+        }
+    }
+}
 
 /// A database server at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -235,7 +249,11 @@ impl Instance {
 
     /// Why it can't replicate from `source`, if there is a reason.
     pub fn obstacle_to_following(&self, source: &Self) -> Option<&'static str> {
-        let Some(theirs) = &source.binlog else { return Some("the source writes no binary log") };
+        self.obstacle(source).map(Obstacle::text)
+    }
+
+    pub(crate) fn obstacle(&self, source: &Self) -> Option<Obstacle> {
+        let Some(theirs) = &source.binlog else { return Some(Obstacle::Other("the source writes no binary log")) };
         let own = self.binlog.as_ref().filter(|binlog| binlog.has_replicated);
         let obstacles = [
             (self.server_id == source.server_id, "both have the same server_id"),
@@ -243,8 +261,8 @@ impl Instance {
             (!source.channels.is_empty() && !theirs.has_replicated, "the source does not log what it replicates"),
             (self.version.flavor != source.version.flavor, "one is MySQL and the other MariaDB"),
             (own.is_some_and(|own| own.format < theirs.format), "it can't log the source's binlog_format"),
-            (self.version.series() < source.version.series(), NEWER_SOURCE),
         ];
-        obstacles.into_iter().find_map(|(applies, obstacle)| applies.then_some(obstacle))
+        let obstacle = obstacles.into_iter().find_map(|(applies, text)| applies.then_some(Obstacle::Other(text)));
+        obstacle.or((self.version.series() < source.version.series()).then_some(Obstacle::NewerSource))
     }
 }

@@ -6,12 +6,16 @@
 use super::Round;
 use super::loss::refusal;
 use crate::recovery::{Kind, Recovery};
-use crate::{Instance, InstanceKey, Loss, Picture, SemiSync};
+use crate::{Instance, InstanceKey, Loss, Picture, RecoveryError, SemiSync};
 
 impl Recovery {
     /// Refuses if as many replicas as a commit waits for may have lost it, or taken it with them. If they are merely cut
     /// off, the primary goes on committing.
-    pub(super) fn check_acknowledgements(&mut self, candidate: &InstanceKey, round: &Round) -> Result<(), String> {
+    pub(super) fn check_acknowledgements(
+        &mut self,
+        candidate: &InstanceKey,
+        round: &Round,
+    ) -> Result<(), RecoveryError> {
         let Some(candidate) = round.seen(candidate) else { return Ok(()) };
         let Some(commits) = self.waiting_commits(candidate, round.picture) else { return Ok(()) };
         let replicas = round.picture.replicas(&self.failed).iter();

@@ -7,7 +7,8 @@ use crate::fitness::Evidence;
 use crate::policy::is_listed;
 use crate::recovery::{Kind, Member, Recovery};
 use crate::{
-    Channel, Doubt, Duty, Gtids, Instance, InstanceKey, Picture, Policy, PromotionRule, Reach, Thread, members,
+    Channel, Doubt, Duty, Gtids, Instance, InstanceKey, Picture, Policy, PromotionRule, Reach, RecoveryError, Thread,
+    members,
 };
 
 /// Why a replica can't follow a source that no longer has all that it lacks.
@@ -115,7 +116,7 @@ impl Recovery {
     }
 
     /// The replica that it would promote if all got everything from the primary, or why there is none.
-    pub(crate) fn rehearse(mut self, picture: &Picture, policy: &Policy) -> Result<InstanceKey, String> {
+    pub(crate) fn rehearse(mut self, picture: &Picture, policy: &Policy) -> Result<InstanceKey, RecoveryError> {
         loop {
             for (key, member) in &mut self.members {
                 (member.received, member.position) = Default::default();
@@ -141,7 +142,7 @@ impl Recovery {
     }
 
     /// The best of these replicas that may be promoted, or why there is none.
-    pub(super) fn choose<'a>(&self, replicas: &[Replica<'a>], round: &Round) -> Result<Replica<'a>, String> {
+    pub(super) fn choose<'a>(&self, replicas: &[Replica<'a>], round: &Round) -> Result<Replica<'a>, RecoveryError> {
         let considered = || replicas.iter().filter(|it| self.designated.as_ref().is_none_or(|key| key == it.key));
         // A favourite that is far behind must not keep the cluster waiting for ever.
         let has_time = round.now_ms < self.started_ms.saturating_add(round.policy.drain_patience_ms);
@@ -172,10 +173,10 @@ impl Recovery {
             let objection = |it: &Replica| Some(format!("{}: {}", it.key, self.objection(it, replicas.len(), round)?));
             match (considered().filter_map(objection).collect::<Vec<_>>(), &self.designated) {
                 (objections, _) if !objections.is_empty() => {
-                    format!("no replica may be promoted. {}", objections.join("; "))
+                    format!("no replica may be promoted. {}", objections.join("; ")).into()
                 }
-                (_, Some(key)) => format!("{key} does not answer, or does not replicate"),
-                (_, None) => "no replica answers".to_owned(),
+                (_, Some(key)) => format!("{key} does not answer, or does not replicate").into(),
+                (_, None) => "no replica answers".into(),
             }
         })
     }

@@ -7,7 +7,7 @@
 use super::Round;
 use super::choice::{PURGED, Replica};
 use crate::recovery::{Fate, Kind, Member, Recovery, Step};
-use crate::{Channel, Doubt, Duty, InstanceKey, Loss, Picture, Symptom, Thread, Verdict, members};
+use crate::{Channel, Doubt, Duty, InstanceKey, Loss, Picture, RecoveryError, Symptom, Thread, Verdict, members};
 
 /// How long an applier may stand still before we look for what blocks it.
 const BLOCKED_MS: u64 = 300;
@@ -33,7 +33,7 @@ enum Next {
 }
 
 impl Recovery {
-    pub(super) fn drain(&mut self, round: &Round) -> Result<Step, String> {
+    pub(super) fn drain(&mut self, round: &Round) -> Result<Step, RecoveryError> {
         self.check_still_failed(round)?;
         let moving = self.learn(round);
         let waited_ms = self.waited_ms(round);
@@ -47,10 +47,11 @@ impl Recovery {
         if let Some((key, _)) = self.live().find(|(key, member)| !is_in_hand(key, member, round)) {
             return match round.seen(key) {
                 None if is_overdue => {
-                    Err(format!("{key} may have received the most, and answers other observers but not the leader"))
+                    Err(format!("{key} may have received the most, and answers other observers but not the leader")
+                        .into())
                 }
                 Some(_) if is_overdue => {
-                    Err(format!("{key} may have received the most, and its receiver does not stop"))
+                    Err(format!("{key} may have received the most, and its receiver does not stop").into())
                 }
                 None => Ok(self.step.clone()),
                 Some(_) => Ok(Step::Survey),
@@ -194,7 +195,7 @@ impl Recovery {
         self.waiting_since_ms = round.now_ms;
     }
 
-    fn next(&self, round: &Round) -> Result<Next, String> {
+    fn next(&self, round: &Round) -> Result<Next, RecoveryError> {
         let replicas = self.replicas(round);
         let candidate = self.choose(&replicas, round)?;
         let ahead: Vec<&Replica> = replicas.iter().filter(|it| it.is_ahead_of(&candidate)).collect();
@@ -238,7 +239,7 @@ impl Recovery {
     }
 
     /// A line about what `ahead` has and the candidate can't get; an error if the policy does not allow losing it.
-    fn accept_loss(&self, ahead: &Replica, candidate: &Replica, round: &Round) -> Result<String, String> {
+    fn accept_loss(&self, ahead: &Replica, candidate: &Replica, round: &Round) -> Result<String, RecoveryError> {
         let count = ahead.beyond(candidate);
         let later_ms = ahead.member.received_ms.zip(candidate.member.received_ms).map(|(a, b)| a.saturating_sub(b));
         let is_allowed = match round.policy.loss_max {
@@ -262,7 +263,7 @@ impl Recovery {
         if is_allowed {
             Ok(format!("{what}; they are lost"))
         } else {
-            Err(format!("{what}; force-master-failover accepts the loss"))
+            Err(format!("{what}; force-master-failover accepts the loss").into())
         }
     }
 
@@ -271,7 +272,7 @@ impl Recovery {
         candidate: &InstanceKey,
         donor: InstanceKey,
         round: &Round,
-    ) -> Result<Step, String> {
+    ) -> Result<Step, RecoveryError> {
         if round.succeeded(candidate).is_some() {
             self.say(round.now_ms, format!("{candidate} fetches what it lacks from {donor}"));
             // It is only promoted once it has all that the donor has, or the donor is gone.

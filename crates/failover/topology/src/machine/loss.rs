@@ -2,25 +2,25 @@
 
 use super::Round;
 use crate::recovery::{Kind, Recovery};
-use crate::{Gtids, Instance, InstanceKey, Loss, Picture};
+use crate::{Gtids, Instance, InstanceKey, Loss, Picture, RecoveryError};
 
 impl Recovery {
     /// Gives up if a replica that was left out answers again, and has more than the candidate. The next try includes it.
-    pub(super) fn check_latecomers(&self, candidate: &InstanceKey, round: &Round) -> Result<(), String> {
+    pub(super) fn check_latecomers(&self, candidate: &InstanceKey, round: &Round) -> Result<(), RecoveryError> {
         let Some(candidate) = round.seen(candidate).filter(|_| self.kind == Kind::Failover) else { return Ok(()) };
         let has_more = |key: &&InstanceKey| {
             let channel = round.picture.current(key).and(round.picture.channel(key, &self.failed));
             round.seen(key).is_none() && channel.is_some_and(|it| it.received.beyond(&candidate.executed) > 0)
         };
         match self.members.keys().find(has_more).filter(|_| round.policy.loss_max == Loss::Nothing) {
-            Some(key) => Err(format!("{key} answers again, and has received more than the candidate")),
+            Some(key) => Err(format!("{key} answers again, and has received more than the candidate").into()),
             None => Ok(()),
         }
     }
 
     /// Refuses if a server of the cluster has more of the primary's transactions than the candidate, but no channel by which
     /// to be a member. Somebody may have begun to promote it by hand.
-    pub(super) fn check_leavers(&self, candidate: &InstanceKey, round: &Round) -> Result<(), String> {
+    pub(super) fn check_leavers(&self, candidate: &InstanceKey, round: &Round) -> Result<(), RecoveryError> {
         let picture = round.picture;
         let is_binding = self.kind == Kind::Failover && round.policy.loss_max == Loss::Nothing;
         let Some(candidate) = round.seen(candidate).filter(|_| is_binding) else { return Ok(()) };
@@ -43,7 +43,7 @@ impl Recovery {
     }
 
     /// Compares a candidate that has all it can get with all that the old primary and its replicas were seen to have.
-    pub(super) fn account_for_loss(&mut self, key: &InstanceKey, round: &Round) -> Result<(), String> {
+    pub(super) fn account_for_loss(&mut self, key: &InstanceKey, round: &Round) -> Result<(), RecoveryError> {
         let Some(candidate) = round.seen(key) else { return Ok(()) };
         let sighting = round.picture.sightings.get(&self.failed);
         let old = sighting.and_then(|it| it.instance.as_deref());
@@ -120,6 +120,6 @@ impl Recovery {
     }
 }
 
-pub(super) fn refusal(reason: String) -> String {
-    format!("{reason}; force-master-failover accepts the loss")
+pub(super) fn refusal(reason: String) -> RecoveryError {
+    format!("{reason}; force-master-failover accepts the loss").into()
 }

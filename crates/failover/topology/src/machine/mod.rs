@@ -31,7 +31,7 @@ pub(crate) use self::roll_back::is_closed;
 use crate::collect::by_insertion;
 use crate::recovery::{Fate, HookKind, Kind, Member, Recovery, Step};
 use crate::sighting::Verdict;
-use crate::{Action, Hindrance, Instance, InstanceKey, Picture, Policy, Symptom, Task, Writes};
+use crate::{Action, Hindrance, Instance, InstanceKey, Picture, Policy, RecoveryError, Symptom, Task, Writes};
 
 /// How the failure of a hook begins, before its kind. Stored recoveries have no other record of a veto, so this can't change.
 const HOOK_PREFIX: &str = "hook ";
@@ -55,7 +55,7 @@ pub enum Event {
     /// There is no hook with that number.
     NoHook,
     /// The hook has ended, with this output, or has failed for this reason.
-    Hook(Result<String, String>),
+    Hook(Result<String, RecoveryError>),
     /// The leases have ended, in the ways that these lines say.
     LeasesEnded(Vec<String>),
     /// All tasks have ended.
@@ -222,12 +222,18 @@ impl Recovery {
         };
     }
 
-    fn after_hook(&mut self, kind: HookKind, number: usize, event: &Event, round: &Round) -> Result<Step, String> {
+    fn after_hook(
+        &mut self,
+        kind: HookKind,
+        number: usize,
+        event: &Event,
+        round: &Round,
+    ) -> Result<Step, RecoveryError> {
         let Event::Hook(outcome) = event else { return self.after_hooks(kind, round) };
         let name = format!("{HOOK_PREFIX}{} {}", kind.name(), number + 1);
         match outcome {
             Ok(output) => self.say(round.now_ms, format!("{name} succeeded: {output}").trim_end_matches(": ")),
-            Err(reason) if kind <= HookKind::Fence => return Err(format!("{name} failed: {reason}")),
+            Err(reason) if kind <= HookKind::Fence => return Err(format!("{name} failed: {reason}").into()),
             Err(reason) => self.say(round.now_ms, format!("{name} failed: {reason}")),
         }
         Ok(Step::Hook(kind, number + 1))
@@ -247,7 +253,7 @@ impl Recovery {
         self.after_hooks(kind, round).unwrap_or_else(|reason| self.fail(reason, round))
     }
 
-    fn after_hooks(&mut self, kind: HookKind, round: &Round) -> Result<Step, String> {
+    fn after_hooks(&mut self, kind: HookKind, round: &Round) -> Result<Step, RecoveryError> {
         Ok(match (kind, self.kind) {
             (_, Kind::Detection) => Step::Done,
             (HookKind::Detection, _) => self.hooks(HookKind::PreFailover, round),
@@ -260,7 +266,7 @@ impl Recovery {
                     Step::StopWrites
                 }
                 None if self.kind == Kind::Forced => Step::Survey,
-                None => return Err(format!("{} does not answer", self.failed)),
+                None => return Err(format!("{} does not answer", self.failed).into()),
             },
             (HookKind::Fence, _) => Step::RevokeLeases,
             (HookKind::PostPrimary | HookKind::PostIntermediate, _) => self.hooks(HookKind::PostFailover, round),
@@ -272,7 +278,7 @@ impl Recovery {
     /// Until it is fenced, a primary that comes back stays the primary: it may have taken writes. One that comes back
     /// read-only has not, and somebody has to take writes.
     /// One that comes back without what it had sent is no longer fit.
-    fn check_still_failed(&mut self, round: &Round) -> Result<(), String> {
+    fn check_still_failed(&mut self, round: &Round) -> Result<(), RecoveryError> {
         let sighting = round.picture.sightings.get(&self.failed).filter(|it| it.seen_ms > self.started_ms);
         let primary = sighting.and_then(|it| it.current());
         let is_back = match round.picture.verdict(&self.failed) {
@@ -286,7 +292,7 @@ impl Recovery {
         }
         let failed = self.failed.clone();
         if !sighting.and_then(|it| it.comeback_after(self.started_ms)).is_some_and(|it| self.is_rewound(it)) {
-            return Err(format!("{failed} works again"));
+            return Err(format!("{failed} works again").into());
         }
         self.say(
             round.now_ms,
@@ -306,14 +312,16 @@ impl Recovery {
     }
 
     /// Refuses if a server other than the candidate would go on taking writes.
-    fn check_sole_writer(&self, candidate: &InstanceKey, round: &Round) -> Result<(), String> {
+    fn check_sole_writer(&self, candidate: &InstanceKey, round: &Round) -> Result<(), RecoveryError> {
         if let Some(rival) = self.rivals(round.picture, round.policy).find(|rival| *rival != candidate) {
-            return Err(Hindrance::Rival(rival.clone()).to_string());
+            return Err(Hindrance::Rival(rival.clone()).to_string().into());
         }
         let co_primary =
             self.members.iter().find(|(key, it)| it.is_co_primary && *key != candidate).map(|(key, _)| key);
         match co_primary.filter(|key| round.picture.current(key).is_some_and(|it| !it.is_read_only)) {
-            Some(key) => Err(format!("{key} is a writable co-primary, and is not the candidate; make it read-only")),
+            Some(key) => {
+                Err(format!("{key} is a writable co-primary, and is not the candidate; make it read-only").into())
+            }
             None => Ok(()),
         }
     }

@@ -2,7 +2,7 @@
 
 use super::Round;
 use crate::recovery::{Fate, HookKind, Recovery};
-use crate::{InstanceKey, Picture, Policy};
+use crate::{InstanceKey, Picture, Policy, RecoveryError};
 
 impl Recovery {
     /// The successor of a takeover that has not begun, and its steps as sentences; or why it would fail. The sentences
@@ -12,7 +12,7 @@ impl Recovery {
         picture: &Picture,
         policy: &Policy,
         has_hooks: impl Fn(HookKind) -> bool,
-    ) -> Result<(InstanceKey, Vec<String>), String> {
+    ) -> Result<(InstanceKey, Vec<String>), RecoveryError> {
         let results = Round::last_answers(self.members.keys().chain([&self.failed]), picture);
         let round = Round { results: &results, picture, policy, now_ms: picture.now_ms };
         self.prepare(&round)?;

@@ -2,10 +2,10 @@
 
 use super::choice::{PURGED, Replica};
 use super::{Round, fence, task};
-use crate::instance::NEWER_SOURCE;
+use crate::instance::Obstacle;
 use crate::recovery::{Fate, HookKind, Kind, Recovery, Step};
 use crate::sighting::Verdict;
-use crate::{Action, Duty, InstanceKey, Picture, Policy, Resume, Task};
+use crate::{Action, Duty, InstanceKey, Picture, Policy, RecoveryError, Resume, Task};
 
 /// How long we try to make a successor writable that answers, before we take the next.
 const PROMOTE_TIMEOUT_MS: u64 = 1_000;
@@ -16,16 +16,18 @@ impl Recovery {
         let replicas = self.replicas(round);
         let Some(successor) = replicas.iter().find(|it| it.key == key) else { return };
         let position = successor.instance.binlog.as_ref().map(|binlog| binlog.position.clone());
-        let resume = |it: &Replica| match it.instance.obstacle_to_following(successor.instance) {
+        let resume = |it: &Replica| match it.instance.obstacle(successor.instance) {
             Some(obstacle) => Err(obstacle),
             // In a takeover the probes are not simultaneous, but the successor has everything.
-            None if self.kind != Kind::Takeover && it.is_ahead_of(successor) => Err("it has received more"),
-            None if it.instance.needs_purged_logs_of(successor.instance) => Err(PURGED),
+            None if self.kind != Kind::Takeover && it.is_ahead_of(successor) => {
+                Err(Obstacle::Other("it has received more"))
+            }
+            None if it.instance.needs_purged_logs_of(successor.instance) => Err(Obstacle::Other(PURGED)),
             None if it.instance.has_gtids && successor.instance.has_gtids => Ok(Resume::Gtids),
             None if it.member.position == successor.member.position && it.is_drained() => {
-                position.clone().map(Resume::At).ok_or("the source writes no binary log")
+                position.clone().map(Resume::At).ok_or(Obstacle::Other("the source writes no binary log"))
             }
-            None => Err("it is behind, and has no GTIDs to find its place"),
+            None => Err(Obstacle::Other("it is behind, and has no GTIDs to find its place")),
         };
         let others = replicas.iter().filter(|it| it.key != key && !self.fenced.contains(it.key));
         let resumes: Vec<_> = others.map(|it| (it.key.clone(), resume(it))).collect();
@@ -34,8 +36,10 @@ impl Recovery {
         self.say(round.now_ms, format!("{key} is the successor{flaw}"));
         for (other, resume) in resumes {
             match resume {
-                Err(NEWER_SOURCE) => self.say(round.now_ms, format!("{other} can't follow {key}: {NEWER_SOURCE}")),
-                Err(reason) => self.leave_out(&other, &format!("can't follow {key}: {reason}"), round),
+                Err(obstacle @ Obstacle::NewerSource) => {
+                    self.say(round.now_ms, format!("{other} can't follow {key}: {}", obstacle.text()))
+                }
+                Err(Obstacle::Other(reason)) => self.leave_out(&other, &format!("can't follow {key}: {reason}"), round),
                 Ok(_) => {}
             }
             self.member(&other).fate = resume.map_or(Fate::Lost, Fate::Moves);
@@ -58,9 +62,9 @@ impl Recovery {
         self.fenced.iter().filter(answers).map(|key| task(key, fence())).collect()
     }
 
-    pub(super) fn fenced(&mut self, round: &Round) -> Result<Step, String> {
+    pub(super) fn fenced(&mut self, round: &Round) -> Result<Step, RecoveryError> {
         match self.fenced.iter().find(|key| round.seen(key).is_some_and(|instance| self.may_commit(key, instance))) {
-            Some(key) if self.kind != Kind::Forced => Err(format!("{key} answers, but can't be made read-only")),
+            Some(key) if self.kind != Kind::Forced => Err(format!("{key} answers, but can't be made read-only").into()),
             _ => Ok(self.hooks(HookKind::Fence, round)),
         }
     }
@@ -86,8 +90,8 @@ impl Recovery {
         )]
     }
 
-    pub(super) fn promoted(&mut self, round: &Round) -> Result<Step, String> {
-        let Some(successor) = self.successor.clone() else { return Err("no successor was chosen".to_owned()) };
+    pub(super) fn promoted(&mut self, round: &Round) -> Result<Step, RecoveryError> {
+        let Some(successor) = self.successor.clone() else { return Err("no successor was chosen".into()) };
         if !self.members[&successor].may_be_writable && round.succeeded(&successor).is_some() {
             self.member(&successor).may_be_writable = true;
             return Ok(Step::Promote);
@@ -119,7 +123,7 @@ impl Recovery {
             member.fate = Fate::Undecided;
         }
         match self.kind {
-            Kind::Takeover => Err(format!("{successor} could not be made writable")),
+            Kind::Takeover => Err(format!("{successor} could not be made writable").into()),
             _ => Ok(Step::Drain(Vec::new())),
         }
     }

@@ -148,7 +148,7 @@ impl Recovery {
         } else if has(|fate| *fate == Fate::Moved) || (self.members.is_empty() && self.successor.is_some()) {
             self.hooks(HookKind::PostIntermediate, round)
         } else {
-            self.fail("no replica could be moved".to_owned(), round)
+            self.fail("no replica could be moved".into(), round)
         }
     }
 

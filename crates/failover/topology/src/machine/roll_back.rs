@@ -3,10 +3,10 @@
 use super::{Round, fence, follow_by_gtids, is_spent, task};
 use crate::recovery::{HookKind, Kind, Member, Recovery, Step};
 use crate::sighting::Verdict;
-use crate::{Action, InstanceKey, Picture, Policy, Symptom, Task};
+use crate::{Action, InstanceKey, Picture, Policy, RecoveryError, Symptom, Task};
 
 impl Recovery {
-    pub(super) fn fail(&mut self, reason: String, round: &Round) -> Step {
+    pub(super) fn fail(&mut self, RecoveryError(reason): RecoveryError, round: &Round) -> Step {
         self.say(round.now_ms, format!("failed: {reason}"));
         (self.failure, self.successor, self.successor_position) = (Some(reason), None, None);
         (self.lost_transactions, self.faults, self.promoted_with) = (0, Vec::new(), None);

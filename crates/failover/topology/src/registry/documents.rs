@@ -23,6 +23,18 @@ const FAMILY: &str = "failover/";
 const PREFIX: &str = "failover/1/";
 const MINOR_VERSION: u32 = 3;
 
+#[derive(Debug, thiserror::Error)]
+enum Unreadable {
+    #[error("its version is unknown")]
+    UnknownVersion,
+    #[error("its kind is unknown")]
+    UnknownKind,
+    #[error("its name is not valid")]
+    InvalidName,
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+}
+
 /// A document can't be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the document {name} can't be read: {reason}; run the release that wrote it, or a later one")]
@@ -40,20 +52,22 @@ impl Registry {
         let mut registry = Self::default();
         for (name, content) in documents.filter(|(name, _)| name.starts_with(FAMILY.as_bytes())) {
             let name = String::from_utf8_lossy(name);
-            registry.read(&name, content).map_err(|reason| DocumentError { name: name.into_owned(), reason })?;
+            registry
+                .read(&name, content)
+                .map_err(|error| DocumentError { name: name.into_owned(), reason: error.to_string() })?;
         }
         Ok(registry)
     }
 
-    fn read(&mut self, name: &str, content: &[u8]) -> Result<(), String> {
-        let name = name.strip_prefix(PREFIX).ok_or("its version is unknown")?;
+    fn read(&mut self, name: &str, content: &[u8]) -> Result<(), Unreadable> {
+        let name = name.strip_prefix(PREFIX).ok_or(Unreadable::UnknownVersion)?;
         match name.split_once('/').unwrap_or((name, "")) {
-            ("header", "") => self.header = quorate_json::from_slice(content).map_err(|error| error.to_string())?,
+            ("header", "") => self.header = quorate_json::from_slice(content)?,
             ("server", id) => insert(&mut self.servers, id, content)?,
             ("cluster", id) => insert(&mut self.clusters, id, content)?,
             ("recovery", id) => insert(&mut self.recoveries, id, content)?,
             ("audit", id) => insert(&mut self.audit, id, content)?,
-            _ => return Err("its kind is unknown".to_owned()),
+            _ => return Err(Unreadable::UnknownKind),
         }
         Ok(())
     }
@@ -74,9 +88,9 @@ fn insert<K: FromStr + Ord, V: DeserializeOwned>(
     table: &mut BTreeMap<K, Arc<V>>,
     id: &str,
     content: &[u8],
-) -> Result<(), String> {
-    let id = id.parse().map_err(|_| "its name is not valid")?;
-    table.insert(id, quorate_json::from_slice(content).map_err(|error| error.to_string())?);
+) -> Result<(), Unreadable> {
+    let id = id.parse().map_err(|_| Unreadable::InvalidName)?;
+    table.insert(id, quorate_json::from_slice(content)?);
     Ok(())
 }
 

@@ -24,7 +24,7 @@ pub use rebuilds::Rebuild;
 use crate::recovery::Recovery;
 use crate::{
     Action, ChannelOptions, ClusterFilter, GroupKind, Gtids, Instance, InstanceKey, Labels, LastAddress, PromotionRule,
-    Resume,
+    RecoveryError, Resume,
 };
 
 pub use crate::recovery::{ClusterId, Locality};
@@ -227,6 +227,12 @@ pub struct AuditEntry {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Refused(pub String);
+
+impl From<RecoveryError> for Refused {
+    fn from(RecoveryError(reason): RecoveryError) -> Self {
+        Self(reason)
+    }
+}
 
 impl Refused {
     pub(crate) fn unknown(key: &InstanceKey) -> Self {

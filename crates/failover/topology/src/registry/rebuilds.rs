@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Hold, Refused, Registry, Standing};
-use crate::{ClusterId, InstanceKey};
+use crate::{ClusterId, InstanceKey, RecoveryError};
 
 /// How long the maintenance of a rebuild lasts. Success ends it.
 const MAINTENANCE_MS: u64 = 365 * 24 * 3_600_000;
@@ -72,9 +72,9 @@ impl Registry {
     }
 
     /// Ends a rebuild. After a failure the server stays in maintenance, since nobody knows what data it has.
-    pub fn end_rebuild(&mut self, key: &InstanceKey, outcome: Result<(), String>) -> Result<(), Refused> {
+    pub fn end_rebuild(&mut self, key: &InstanceKey, outcome: Result<(), RecoveryError>) -> Result<(), Refused> {
         let has_succeeded = outcome.is_ok();
-        self.edit_rebuild(key, |rebuild| rebuild.outcome = Some(outcome.map_err(|reason| shortened(&reason))))?;
+        self.edit_rebuild(key, |rebuild| rebuild.outcome = Some(outcome.map_err(|reason| shortened(&reason.0))))?;
         if has_succeeded {
             self.readmit(key);
         }
@@ -91,7 +91,7 @@ impl Registry {
         let orphans = self.servers().filter(|(_, server)| server.rebuild.as_ref().is_some_and(is_orphan));
         for key in orphans.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             // It was just found running.
-            let _ = self.end_rebuild(&key, Err("the leader has changed; run it again".to_owned()));
+            let _ = self.end_rebuild(&key, Err("the leader has changed; run it again".into()));
         }
     }
 }

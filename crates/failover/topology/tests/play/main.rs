@@ -227,7 +227,7 @@ impl World {
             let state = outage(cluster, &picture, &self.policy).unwrap_or("it takes writes".to_owned());
             format!(
                 "{state}; next: {}\n",
-                forecast(cluster, &picture, &self.policy).map_or_else(|why| why, String::from)
+                forecast(cluster, &picture, &self.policy).map_or_else(|why| why.to_string(), String::from)
             )
         };
         self.registry.clusters().map(report).collect()
@@ -319,7 +319,7 @@ impl World {
             self.describe(&line.split(", ").collect::<Vec<_>>());
         }
         if kind.name() == self.failing_hook {
-            return Event::Hook(Err("exit status: 1".to_owned()));
+            return Event::Hook(Err("exit status: 1".into()));
         }
         writeln!(text, "hooks {}", kind.name()).unwrap();
         Event::NoHook

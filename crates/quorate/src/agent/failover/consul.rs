@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
 use quorate_api::client::{Client, Query};
 use quorate_api::{Bytes64, TxnKv, TxnOperation};
-use quorate_failover::Mirror;
+use quorate_failover::{Mirror, MirrorError};
 
 use quorate_config::settings::ConsulSettings;
 
@@ -39,13 +39,14 @@ impl Consul {
 }
 
 impl Mirror for Consul {
-    fn write(&self, keys: Vec<(String, Option<Bytes>)>) -> BoxFuture<'_, Result<(), String>> {
+    fn write(&self, keys: Vec<(String, Option<Bytes>)>) -> BoxFuture<'_, Result<(), MirrorError>> {
         let operations: Vec<_> = keys.into_iter().map(operation).collect();
         Box::pin(async move {
-            match self.writes_everywhere {
+            let written = match self.writes_everywhere {
                 true => self.write_everywhere(&operations).await,
                 false => transact(&self.client, &operations).await,
-            }
+            };
+            written.map_err(MirrorError)
         })
     }
 }
