@@ -15,6 +15,11 @@ const PATH: &AsciiSet = &percent::component_except(b"!$&'()*+,;=:@/%[]");
 /// Go sends a query as it is, even with spaces, which no server understands. Here, invalid characters are escaped.
 const QUERY: &AsciiSet = &percent::CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'#');
 
+/// What is wrong with a URL, in the words of Go's parser.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct InvalidUrl(&'static str);
+
 /// A URL, or a reference to one: then it has no scheme, and perhaps no host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Url {
@@ -41,9 +46,9 @@ struct User {
 
 impl Url {
     /// Parses a URL or a reference.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, InvalidUrl> {
         if text.bytes().any(|byte| byte.is_ascii_control()) {
-            return Err("net/url: invalid control character in URL".into());
+            return Err(InvalidUrl("net/url: invalid control character in URL"));
         }
         let (text, fragment) = split_off(text, '#');
         let (scheme, rest) = split_scheme(text)?;
@@ -51,7 +56,7 @@ impl Url {
         let scheme = scheme.to_ascii_lowercase();
         let first = rest.split('/').next().unwrap_or_default();
         if scheme.is_empty() && first.contains(':') {
-            return Err("first path segment in URL cannot contain colon".into());
+            return Err(InvalidUrl("first path segment in URL cannot contain colon"));
         }
         let mut user = None;
         let mut host = String::new();
@@ -72,7 +77,7 @@ impl Url {
     }
 
     /// Resolves a reference found at this URL.
-    pub(crate) fn join(&self, reference: &str) -> Result<Self, String> {
+    pub(crate) fn join(&self, reference: &str) -> Result<Self, InvalidUrl> {
         let mut to = Self::parse(reference)?;
         let is_elsewhere = !to.scheme.is_empty() || !to.host.is_empty();
         if to.scheme.is_empty() {
@@ -185,10 +190,10 @@ fn split_off(text: &str, mark: char) -> (&str, Option<&str>) {
     text.split_once(mark).map_or((text, None), |(before, after)| (before, Some(after)))
 }
 
-fn split_scheme(text: &str) -> Result<(&str, &str), String> {
+fn split_scheme(text: &str) -> Result<(&str, &str), InvalidUrl> {
     let is_of_scheme = |c: char| c.is_ascii_alphanumeric() || matches!(c, '+' | '-' | '.');
     match text.split_once(':') {
-        Some(("", _)) => Err("missing protocol scheme".into()),
+        Some(("", _)) => Err(InvalidUrl("missing protocol scheme")),
         Some((scheme, rest))
             if scheme.chars().all(is_of_scheme) && scheme.starts_with(|c: char| c.is_ascii_alphabetic()) =>
         {
@@ -198,10 +203,10 @@ fn split_scheme(text: &str) -> Result<(&str, &str), String> {
     }
 }
 
-fn read_authority(authority: &str) -> Result<(Option<User>, String), String> {
+fn read_authority(authority: &str) -> Result<(Option<User>, String), InvalidUrl> {
     let Some((user, host)) = authority.rsplit_once('@') else { return Ok((None, read_host(authority)?)) };
     if !user.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:~!$&'()*+,;=%@".contains(&byte)) {
-        return Err("net/url: invalid userinfo".into());
+        return Err(InvalidUrl("net/url: invalid userinfo"));
     }
     refuse_bad_escapes(user)?;
     let (name, password) = split_off(user, ':');
@@ -209,22 +214,22 @@ fn read_authority(authority: &str) -> Result<(Option<User>, String), String> {
     Ok((Some(user), read_host(host)?))
 }
 
-fn read_host(host: &str) -> Result<String, String> {
+fn read_host(host: &str) -> Result<String, InvalidUrl> {
     match host.rfind('[') {
-        Some(1..) => return Err("invalid IP-literal".into()),
-        Some(_) if !host.contains(']') => return Err("missing ']' in host".into()),
+        Some(1..) => return Err(InvalidUrl("invalid IP-literal")),
+        Some(_) if !host.contains(']') => return Err(InvalidUrl("missing ']' in host")),
         _ => {}
     }
     let (name, port) = split_port(host);
     if !port.bytes().skip(1).all(|byte| byte.is_ascii_digit()) || !matches!(port.bytes().next(), None | Some(b':')) {
-        return Err("invalid port after host".into());
+        return Err(InvalidUrl("invalid port after host"));
     }
     let is_of_host = |c: char| !c.is_ascii() || c.is_ascii_alphanumeric() || "-_.~!$&'()*+,;=:[]<>\"%".contains(c);
     if !name.chars().all(is_of_host) {
-        return Err("invalid character in host name".into());
+        return Err(InvalidUrl("invalid character in host name"));
     }
     refuse_bad_escapes(name)?;
-    let name = String::from_utf8(unescaped(name)).map_err(|_| "invalid host name".to_owned())?;
+    let name = String::from_utf8(unescaped(name)).map_err(|_| InvalidUrl("invalid host name"))?;
     Ok(format!("{name}{port}"))
 }
 
@@ -237,9 +242,9 @@ fn split_port(host: &str) -> (&str, &str) {
     host.split_at(colon)
 }
 
-fn refuse_bad_escapes(text: &str) -> Result<(), String> {
+fn refuse_bad_escapes(text: &str) -> Result<(), InvalidUrl> {
     match percent::find_broken_escape(text.as_bytes()) {
-        Some(_) => Err("invalid URL escape".into()),
+        Some(_) => Err(InvalidUrl("invalid URL escape")),
         None => Ok(()),
     }
 }
@@ -322,7 +327,7 @@ mod tests {
             ("http://u\u{e9}@h/", "net/url: invalid userinfo"),
             ("http://h/\n", "net/url: invalid control character in URL"),
         ] {
-            assert_eq!(Url::parse(url).unwrap_err(), words, "{url}");
+            assert_eq!(Url::parse(url).unwrap_err().to_string(), words, "{url}");
         }
     }
 

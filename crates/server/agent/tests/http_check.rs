@@ -182,7 +182,7 @@ async fn heads_that_go_reads_are_read() {
 #[tokio::test]
 async fn an_answer_may_arrive_before_the_request_is_sent() {
     let answer = quorate_agent::run::read_http_answer(OK.into()).await;
-    assert_eq!(answer, Ok((200, "ok".to_owned())));
+    assert_eq!(answer.unwrap(), (200, "ok".to_owned()));
 }
 
 #[tokio::test]

@@ -39,10 +39,12 @@ impl Runner {
                 let request = with_news(request, news);
                 tokio::select! {
                     _ = stopped.changed() => return,
-                    answer = self.sender.send(&request, *timeout, OUTPUT_BYTES_MAX) => answer.and_then(|(status, body)| {
-                        tail = body;
-                        if (200..300).contains(&status) { Ok(()) } else { Err(format!("it answered {status}")) }
-                    }),
+                    answer = self.sender.send(&request, *timeout, OUTPUT_BYTES_MAX) => {
+                        answer.map_err(|error| error.to_string()).and_then(|(status, body)| {
+                            tail = body;
+                            if (200..300).contains(&status) { Ok(()) } else { Err(format!("it answered {status}")) }
+                        })
+                    }
                 }
             }
         };

@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 
 use tokio::net::TcpStream;
 
+use super::RunError;
+
 /// The protocol of an address. Named ports depend on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
@@ -20,23 +22,23 @@ impl Protocol {
 }
 
 /// Splits `host:port`. An IPv6 address is in brackets.
-fn split(address: &str) -> Result<(&str, &str), String> {
+fn split(address: &str) -> Result<(&str, &str), RunError> {
     let missing = || format!("address {address}: missing port in address");
     let (host, port) = address.rsplit_once(':').ok_or_else(missing)?;
     let host = match host.strip_prefix('[') {
         Some(rest) => rest.strip_suffix(']').ok_or_else(missing)?,
-        None if host.contains(':') => return Err(format!("address {address}: too many colons in address")),
+        None if host.contains(':') => return Err(format!("address {address}: too many colons in address").into()),
         None => host,
     };
     Ok((if host.is_empty() { "127.0.0.1" } else { host }, port))
 }
 
-pub(super) fn host(address: &str) -> Result<&str, String> {
+pub(super) fn host(address: &str) -> Result<&str, RunError> {
     split(address).map(|(host, _)| host)
 }
 
 /// The host and port of an address. A port may be a service name; an empty one is 0.
-pub(super) fn host_and_port(protocol: Protocol, address: &str) -> Result<(&str, u16), String> {
+pub(super) fn host_and_port(protocol: Protocol, address: &str) -> Result<(&str, u16), RunError> {
     let (host, port) = split(address)?;
     let digits = port.strip_prefix(['-', '+']).unwrap_or(port);
     if port.is_empty() {
@@ -71,20 +73,20 @@ fn listed_port(list: &str, protocol: Protocol, name: &str) -> Option<u16> {
 }
 
 /// The addresses of a host, at least one.
-pub(super) async fn resolve(host: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
+pub(super) async fn resolve(host: &str, port: u16) -> Result<Vec<SocketAddr>, RunError> {
     let no_such_host = || format!("lookup {host}: no such host");
     let found: Vec<_> = tokio::net::lookup_host((host, port)).await.map_err(|_| no_such_host())?.collect();
-    if found.is_empty() { Err(no_such_host()) } else { Ok(found) }
+    if found.is_empty() { Err(no_such_host().into()) } else { Ok(found) }
 }
 
 /// Connects to the first of a host's addresses that accepts.
-pub(super) async fn tcp(address: &str) -> Result<TcpStream, String> {
+pub(super) async fn tcp(address: &str) -> Result<TcpStream, RunError> {
     let (host, port) = host_and_port(Protocol::Tcp, address).map_err(|problem| format!("dial tcp: {problem}"))?;
-    let mut failure = String::new();
+    let mut failure = RunError::from("");
     for address in resolve(host, port).await.map_err(|problem| format!("dial tcp: {problem}"))? {
         match TcpStream::connect(address).await {
             Ok(stream) => return Ok(stream),
-            Err(error) => failure = format!("dial tcp {address}: connect: {}", words(&error)),
+            Err(error) => failure = RunError::Connect { address, error },
         }
     }
     Err(failure)
@@ -118,11 +120,11 @@ mod tests {
     #[test]
     fn addresses_are_split() {
         let tcp = |address| host_and_port(Protocol::Tcp, address);
-        assert_eq!(tcp("a.b:80"), Ok(("a.b", 80)));
-        assert_eq!(tcp("[::1]:80"), Ok(("::1", 80)));
-        assert_eq!(tcp(":80"), Ok(("127.0.0.1", 80)));
-        assert_eq!(tcp("a:"), Ok(("a", 0)));
-        assert_eq!(tcp("a:http"), Ok(("a", 80)));
+        assert_eq!(tcp("a.b:80").unwrap(), ("a.b", 80));
+        assert_eq!(tcp("[::1]:80").unwrap(), ("::1", 80));
+        assert_eq!(tcp(":80").unwrap(), ("127.0.0.1", 80));
+        assert_eq!(tcp("a:").unwrap(), ("a", 0));
+        assert_eq!(tcp("a:http").unwrap(), ("a", 80));
         for (wrong, words) in [
             ("a", "address a: missing port in address"),
             ("::1", "address ::1: too many colons in address"),
@@ -134,9 +136,9 @@ mod tests {
             ("a:-", "lookup tcp/-: unknown port"),
             ("", "address : missing port in address"),
         ] {
-            assert_eq!(tcp(wrong), Err(words.to_owned()));
+            assert_eq!(tcp(wrong).unwrap_err().to_string(), words);
         }
-        assert_eq!(host_and_port(Protocol::Udp, "a:x-x"), Err("lookup udp/x-x: unknown port".to_owned()));
+        assert_eq!(host_and_port(Protocol::Udp, "a:x-x").unwrap_err().to_string(), "lookup udp/x-x: unknown port");
     }
 
     #[test]

@@ -19,7 +19,7 @@ use tokio::net::UnixStream;
 use super::body::BodyMode;
 use super::exchange::Received;
 use super::output::Tail;
-use super::{critical, dial, exchange, script};
+use super::{RunError, critical, dial, exchange, script};
 use crate::definition::Docker;
 use crate::machine::RunResult;
 
@@ -29,15 +29,17 @@ const ANSWER_BYTES_MAX: usize = 1 << 20;
 pub(super) async fn run(socket: &Path, check: &Docker, timeout: Duration, bytes_max: usize) -> RunResult {
     match tokio::time::timeout(timeout, exec(socket, check, bytes_max)).await {
         Ok(Ok(result)) => result,
-        Ok(Err(problem)) => critical(problem),
+        Ok(Err(problem)) => critical(problem.to_string()),
         Err(_) => critical(format!("Timed out ({}) running check", go_text(timeout))),
     }
 }
 
-async fn exec(socket: &Path, check: &Docker, bytes_max: usize) -> Result<RunResult, String> {
+async fn exec(socket: &Path, check: &Docker, bytes_max: usize) -> Result<RunResult, RunError> {
     let container = &check.container;
     if container.is_empty() || !container.chars().all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c)) {
-        return Err(format!("create exec failed for container {container}: that is not the id or name of a container"));
+        return Err(
+            format!("create exec failed for container {container}: that is not the id or name of a container").into()
+        );
     }
     let body = json!({"AttachStdin": false, "AttachStdout": true, "AttachStderr": true, "Tty": false,
         "Cmd": check.arguments});
@@ -64,7 +66,7 @@ async fn exec(socket: &Path, check: &Docker, bytes_max: usize) -> Result<RunResu
 }
 
 /// Makes one request on a new connection. An error status is returned as an error with Docker's message.
-async fn ask(socket: &Path, method: Method, path: &str, body: Option<serde_json::Value>) -> Result<Vec<u8>, String> {
+async fn ask(socket: &Path, method: Method, path: &str, body: Option<serde_json::Value>) -> Result<Vec<u8>, RunError> {
     let stream = UnixStream::connect(socket).await;
     let stream = stream.map_err(|error| format!("dial unix {}: connect: {}", socket.display(), dial::words(&error)))?;
     let mut request = Request::new(Full::new(body.map(|body| Bytes::from(body.to_string())).unwrap_or_default()));
@@ -75,17 +77,17 @@ async fn ask(socket: &Path, method: Method, path: &str, body: Option<serde_json:
     // A command may print any amount until its time-out; the end is kept.
     let mut received = Received::new(usize::MAX, ANSWER_BYTES_MAX);
     let exchanged = exchange::http1(Box::new(stream), request, &mut received, &|_| BodyMode::AsItIs).await;
-    exchanged.map_err(|error| exchange::words(&error))?;
+    exchanged.map_err(RunError::Exchange)?;
     let answer = received.head.take().ok_or("EOF")?;
     let tail = received.into_tail();
     if answer.status().is_success() || answer.status() == StatusCode::SWITCHING_PROTOCOLS {
         return Ok(tail.into_bytes());
     }
-    Err(format!("{}: {}", answer.status().as_str(), tail.text().trim_end()))
+    Err(format!("{}: {}", answer.status().as_str(), tail.text().trim_end()).into())
 }
 
-fn read<T: for<'de> Deserialize<'de>>(answer: &[u8]) -> Result<T, String> {
-    quorate_json::from_slice(answer).map_err(|error| format!("Docker's answer can't be read: {error}"))
+fn read<T: for<'de> Deserialize<'de>>(answer: &[u8]) -> Result<T, RunError> {
+    quorate_json::from_slice(answer).map_err(|error| format!("Docker's answer can't be read: {error}").into())
 }
 
 /// The bytes inside the frames. What is not framed, because its beginning was cut, is taken as it is.

@@ -19,7 +19,7 @@ use quorate_base::Host;
 use quorate_base::network::Stream;
 
 use super::tls::{Alpn, TlsConfigs};
-use super::{critical, dial, exchange, passing};
+use super::{RunError, critical, dial, exchange, passing};
 use crate::definition::Grpc;
 use crate::machine::RunResult;
 
@@ -31,7 +31,7 @@ const SERVING: u64 = 1;
 pub(super) async fn run(tls: &TlsConfigs, host: &Host, check: &Grpc, timeout: Duration) -> RunResult {
     match tokio::time::timeout(timeout, ask(tls, host, check)).await {
         Ok(Ok(())) => passing(format!("gRPC check {}: success", check.endpoint)),
-        Ok(Err(problem)) => critical(problem),
+        Ok(Err(problem)) => critical(problem.to_string()),
         Err(_) => critical("rpc error: code = DeadlineExceeded desc = context deadline exceeded"),
     }
 }
@@ -42,9 +42,9 @@ fn unavailable(problem: &str) -> String {
     )
 }
 
-async fn ask(tls: &TlsConfigs, host: &Host, check: &Grpc) -> Result<(), String> {
+async fn ask(tls: &TlsConfigs, host: &Host, check: &Grpc) -> Result<(), RunError> {
     let address = check.address();
-    let stream = dial::tcp(address).await.map_err(|problem| unavailable(&problem))?;
+    let stream = dial::tcp(address).await.map_err(|problem| unavailable(&problem.to_string()))?;
     match &check.tls {
         None => call(Box::new(stream), "http", host, check).await,
         Some(how) => {
@@ -74,7 +74,7 @@ impl<F: Future<Output = ()> + Send + 'static> Executor<F> for HostExecutor {
 }
 
 /// The stream is boxed, so that the HTTP/2 client is compiled only once.
-async fn call(stream: Box<dyn Stream>, scheme: &str, host: &Host, check: &Grpc) -> Result<(), String> {
+async fn call(stream: Box<dyn Stream>, scheme: &str, host: &Host, check: &Grpc) -> Result<(), RunError> {
     let (mut sender, connection) =
         http2::handshake(HostExecutor(host.clone()), TokioIo::new(stream)).await.map_err(broken)?;
     let request = request(scheme, check)?;
@@ -84,7 +84,8 @@ async fn call(stream: Box<dyn Stream>, scheme: &str, host: &Host, check: &Grpc) 
             return Err(format!(
                 "rpc error: code = Unknown desc = unexpected HTTP status code {}",
                 head.status.as_str()
-            ));
+            )
+            .into());
         }
         refuse_error(&head.headers)?;
         let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await;
@@ -93,14 +94,14 @@ async fn call(stream: Box<dyn Stream>, scheme: &str, host: &Host, check: &Grpc) 
         refuse_error(trailers.ok_or("rpc error: code = Internal desc = the answer ended without a status")?)?;
         match read_health_reply(&body.to_bytes()) {
             Some(SERVING) => Ok(()),
-            Some(status) => Err(format!("gRPC {} serving status: {}", check.endpoint, status_word(status))),
-            None => Err("rpc error: code = Internal desc = the answer is not a health response".to_owned()),
+            Some(status) => Err(format!("gRPC {} serving status: {}", check.endpoint, status_word(status)).into()),
+            None => Err("rpc error: code = Internal desc = the answer is not a health response".into()),
         }
     })
     .await
 }
 
-fn request(scheme: &str, check: &Grpc) -> Result<Request<Full<Bytes>>, String> {
+fn request(scheme: &str, check: &Grpc) -> Result<Request<Full<Bytes>>, RunError> {
     let uri = format!("{scheme}://{}/grpc.health.v1.Health/Check", check.address());
     let uri: Uri = uri.parse().map_err(|_| format!("{:?} is not an address", check.address()))?;
     let mut request = Request::new(Full::new(health_request(check.service())));
@@ -114,9 +115,9 @@ fn request(scheme: &str, check: &Grpc) -> Result<Request<Full<Bytes>>, String> {
 }
 
 /// Fails if headers or trailers have a status other than OK.
-fn refuse_error(headers: &HeaderMap) -> Result<(), String> {
+fn refuse_error(headers: &HeaderMap) -> Result<(), RunError> {
     let Some((code, reason)) = quorate_grpc::failure(headers) else { return Ok(()) };
-    Err(format!("rpc error: code = {} desc = {reason}", code_word(code)))
+    Err(format!("rpc error: code = {} desc = {reason}", code_word(code)).into())
 }
 
 /// The name of a gRPC status code.

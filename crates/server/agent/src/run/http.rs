@@ -22,8 +22,8 @@ use super::body::BodyMode;
 use super::exchange::{self, Received};
 use super::output::Tail;
 use super::response_head::STATUS_HEADER;
-use super::tls::{Alpn, NO_TLS, TlsConfigs};
-use super::{critical, dial};
+use super::tls::{Alpn, TlsConfigs, is_not_tls};
+use super::{RunError, critical, dial};
 use crate::definition::Http;
 use crate::machine::RunResult;
 use crate::url::{self, Url};
@@ -37,7 +37,7 @@ const TIMED_OUT: &str = "context deadline exceeded (Client.Timeout exceeded whil
 
 pub(super) async fn run(tls: &TlsConfigs, check: &Http, timeout: Duration, bytes_max: usize) -> RunResult {
     match follow(tls, check, timeout, bytes_max).await {
-        Err(Failed { url: None, problem }) => critical(problem),
+        Err(Failed { url: None, problem }) => critical(problem.to_string()),
         Err(Failed { url: Some(url), problem }) => critical(format!("{} {url:?}: {problem}", verb(&check.method))),
         Ok((answer, tail)) => {
             let status = answer.status();
@@ -59,7 +59,7 @@ pub(super) async fn run(tls: &TlsConfigs, check: &Http, timeout: Duration, bytes
 struct Failed {
     /// The request that failed, as it may be [shown](url::shown); `None` if there was none.
     url: Option<String>,
-    problem: String,
+    problem: RunError,
 }
 
 /// Sends requests the way HTTP checks do, for other uses.
@@ -76,7 +76,7 @@ impl Sender {
         request: &'a Http,
         timeout: Duration,
         bytes_max: usize,
-    ) -> BoxFuture<'a, Result<(u16, Tail), String>> {
+    ) -> BoxFuture<'a, Result<(u16, Tail), RunError>> {
         Box::pin(async move {
             let (answer, tail) = follow(&self.0, request, timeout, bytes_max).await.map_err(|it| it.problem)?;
             Ok((answer.status().as_u16(), tail))
@@ -106,8 +106,8 @@ async fn follow(
     let invalid = |problem| Failed { url: None, problem };
     let failed = |hop: &Hop<'_>, problem| Failed { url: Some(url::shown(&hop.url.to_string())), problem };
     Method::from_bytes(check.method.as_bytes())
-        .map_err(|_| invalid(format!("net/http: invalid method {:?}", check.method)))?;
-    let url = Url::parse(&check.url).map_err(|problem| invalid(format!("the URL is not valid: {problem}")))?;
+        .map_err(|_| invalid(format!("net/http: invalid method {:?}", check.method).into()))?;
+    let url = Url::parse(&check.url).map_err(|problem| invalid(format!("the URL is not valid: {problem}").into()))?;
     let mut hop = Hop::first(check, url);
     let mut requests = 0;
     loop {
@@ -115,14 +115,14 @@ async fn follow(
         let mut received = Received::new(BODY_BYTES_MAX, bytes_max);
         let asked = timeout_at(deadline, ask(tls, &hop, &mut received)).await;
         let Some(head) = received.head.take() else {
-            let problem = asked.unwrap_or_else(|_| Err(TIMED_OUT.to_owned())).err().unwrap_or_default();
+            let problem = asked.unwrap_or_else(|_| Err(TIMED_OUT.into())).err().unwrap_or_else(|| "".into());
             return Err(failed(&hop, problem));
         };
         let Some(location) = location(check, &head) else { return Ok((head, received.into_tail())) };
         let next = hop.next(&location, head.status());
-        hop = next.map_err(|problem| failed(&hop, format!("failed to parse Location header: {problem}")))?;
+        hop = next.map_err(|problem| failed(&hop, format!("failed to parse Location header: {problem}").into()))?;
         if requests == REQUESTS_MAX {
-            return Err(failed(&hop, format!("stopped after {REQUESTS_MAX} redirects")));
+            return Err(failed(&hop, format!("stopped after {REQUESTS_MAX} redirects").into()));
         }
     }
 }
@@ -153,7 +153,7 @@ fn body_mode(hop: &Hop<'_>, head: &Response<()>) -> BodyMode {
 
 /// Reads an answer from bytes, the way a run does from a connection. Returns the status with the end of the body, or
 /// with the URL of a redirect. For the fuzzer.
-pub async fn read_http_answer(answer: Vec<u8>) -> Result<(u16, String), String> {
+pub async fn read_http_answer(answer: Vec<u8>) -> Result<(u16, String), RunError> {
     const KEPT_MAX: usize = 4096;
     let check = Http { method: "GET".to_owned(), follow_redirects: true, ..Http::default() };
     let hop = Hop::first(&check, Url::parse("http://user:secret@server.test:81/a/b?c")?);
@@ -161,7 +161,7 @@ pub async fn read_http_answer(answer: Vec<u8>) -> Result<(u16, String), String> 
     let stream = Box::new(tokio::io::join(std::io::Cursor::new(answer), tokio::io::sink()));
     let answered = exchange::http1(stream, hop.request()?, &mut received, &|head| body_mode(&hop, head)).await;
     let Some(head) = received.head.take() else {
-        return Err(answered.err().map(|error| exchange::words(&error)).unwrap_or_default());
+        return Err(answered.err().map_or_else(|| "".into(), RunError::Exchange));
     };
     let text = match location(&check, &head) {
         Some(location) => hop.next(&location, head.status())?.url.to_string(),
@@ -170,14 +170,14 @@ pub async fn read_http_answer(answer: Vec<u8>) -> Result<(u16, String), String> 
     Ok((head.status().as_u16(), text))
 }
 
-async fn ask(tls: &TlsConfigs, hop: &Hop<'_>, received: &mut Received) -> Result<(), String> {
+async fn ask(tls: &TlsConfigs, hop: &Hop<'_>, received: &mut Received) -> Result<(), RunError> {
     let default_port = match &*hop.url.scheme {
         "http" => 80,
         "https" => 443,
-        other => return Err(format!("unsupported protocol scheme {other:?}")),
+        other => return Err(format!("unsupported protocol scheme {other:?}").into()),
     };
     if hop.url.host.is_empty() {
-        return Err("http: no Host in request URL".to_owned());
+        return Err("http: no Host in request URL".into());
     }
     let request = hop.request()?;
     let mode = |head: &Response<()>| body_mode(hop, head);
@@ -186,11 +186,11 @@ async fn ask(tls: &TlsConfigs, hop: &Hop<'_>, received: &mut Received) -> Result
         Box::new(stream)
     } else {
         let stream = tls.connect(stream, hop.url.host_name(), &hop.check.tls, Alpn::Anything).await;
-        let stream = stream.map_err(|problem| match &*problem {
-            NO_TLS => "http: server gave HTTP response to HTTPS client".to_owned(),
+        let stream = stream.map_err(|problem| match &problem {
+            RunError::Handshake(error) if is_not_tls(error) => "http: server gave HTTP response to HTTPS client".into(),
             _ => problem,
         })?;
         Box::new(stream)
     };
-    exchange::http1(stream, request, received, &mode).await.map_err(|error| exchange::words(&error))
+    exchange::http1(stream, request, received, &mode).await.map_err(RunError::Exchange)
 }

@@ -23,6 +23,7 @@ mod tcp;
 mod tls;
 mod udp;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,12 +36,40 @@ use crate::catalog::Catalog;
 use crate::definition::{Alias, Check, CheckDefinition};
 use crate::machine::{RunResult, health_of};
 use crate::settings::Settings;
+use crate::url::InvalidUrl;
 
 pub use grpc::read_health_reply;
 pub use guard::{GUARD_COMMAND, Guard, guard_scripts};
 pub use http::{Sender, read_http_answer};
 pub use output::{Tail, output_pipe};
 pub use running::Running;
+
+/// Why a check got no answer to judge. The message becomes the check's output, so it is worded as Go words it.
+#[derive(Debug, thiserror::Error)]
+pub enum RunError {
+    #[error(transparent)]
+    Url(#[from] InvalidUrl),
+    #[error("dial tcp {address}: connect: {}", dial::words(.error))]
+    Connect { address: SocketAddr, error: std::io::Error },
+    #[error("{}", tls::words(.0))]
+    Handshake(std::io::Error),
+    #[error("{}", exchange::words(.0))]
+    Exchange(hyper::Error),
+    #[error("{0}")]
+    Other(String),
+}
+
+impl From<String> for RunError {
+    fn from(message: String) -> Self {
+        Self::Other(message)
+    }
+}
+
+impl From<&str> for RunError {
+    fn from(message: &str) -> Self {
+        Self::Other(message.to_owned())
+    }
+}
 
 /// Runs checks.
 pub struct Runner {

@@ -14,7 +14,7 @@ use super::guard::Guard;
 use super::orphans::Mark;
 use super::output::{Tail, output_pipe};
 use super::running::Running;
-use super::{critical, dial};
+use super::{RunError, critical, dial};
 use crate::machine::RunResult;
 
 pub(super) async fn run(
@@ -25,7 +25,7 @@ pub(super) async fn run(
 ) -> RunResult {
     let (mut running, mut pipe, mark) = match start(guard, arguments) {
         Ok(started) => started,
-        Err(problem) => return critical(problem),
+        Err(problem) => return critical(problem.to_string()),
     };
     let mut tail = Tail::new(bytes_max);
     let ended = tokio::time::timeout(timeout, tail.read_until(running.wait(), &mut pipe)).await;
@@ -59,7 +59,7 @@ pub(super) fn status(code: Option<i64>) -> CheckStatus {
 const NO_COMMAND: &str = "exec: no command";
 
 /// Starts a command with standard output and standard error going to one pipe.
-fn start(guard: Option<&Arc<Guard>>, arguments: &[String]) -> Result<(Running, Receiver, Mark), String> {
+fn start(guard: Option<&Arc<Guard>>, arguments: &[String]) -> Result<(Running, Receiver, Mark), RunError> {
     let (program, rest) = arguments.split_first().filter(|(program, _)| !program.is_empty()).ok_or(NO_COMMAND)?;
     let mut command = Command::new(program);
     command.args(rest).stdin(Stdio::null());

@@ -2,7 +2,6 @@
 
 use std::sync::{Arc, OnceLock};
 
-pub(super) use quorate_tls::NO_TLS;
 use quorate_tls::{Client, Roots, Setup, Trust, describe, tls_error};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
@@ -10,6 +9,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
+use super::RunError;
 use crate::definition::Tls;
 use crate::settings::AgentTls;
 
@@ -59,12 +59,12 @@ impl TlsConfigs {
         host: &str,
         tls: &Tls,
         alpn: Alpn,
-    ) -> Result<TlsStream<TcpStream>, String> {
+    ) -> Result<TlsStream<TcpStream>, RunError> {
         let usual = self.of_agent.as_ref().and_then(|own| own.server_name.as_deref()).unwrap_or(host);
         let name = if tls.server_name.is_empty() { usual } else { &tls.server_name };
         let name = ServerName::try_from(name.to_owned()).map_err(|_| format!("tls: {name:?} is not a server name"))?;
         let connector = TlsConnector::from(self.get(alpn, tls.skip_verify));
-        connector.connect(name, stream).await.map_err(|error| words(&error))
+        connector.connect(name, stream).await.map_err(RunError::Handshake)
     }
 }
 
@@ -72,7 +72,13 @@ impl TlsConfigs {
 const OFFERED: &str = "this agent offers TLS 1.2 and 1.3 with ECDHE and AES-GCM or ChaCha20-Poly1305, and the server may \
                        support none of these";
 
-fn words(error: &std::io::Error) -> String {
+/// Whether a handshake has failed because the other side doesn't speak TLS.
+pub(super) fn is_not_tls(error: &std::io::Error) -> bool {
+    use rustls::InvalidMessage::{InvalidContentType, UnknownProtocolVersion};
+    matches!(tls_error(error), Some(rustls::Error::InvalidMessage(InvalidContentType | UnknownProtocolVersion)))
+}
+
+pub(super) fn words(error: &std::io::Error) -> String {
     use rustls::AlertDescription::{HandshakeFailure, InsufficientSecurity, ProtocolVersion};
     match tls_error(error) {
         Some(

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use tokio::net::UdpSocket;
 
-use super::{critical, dial, passing};
+use super::{RunError, critical, dial, passing};
 use crate::machine::RunResult;
 
 pub(super) async fn run(address: &str, timeout: Duration) -> RunResult {
     let (socket, peer) = match open(address).await {
         Ok(opened) => opened,
-        Err(problem) => return critical(problem),
+        Err(problem) => return critical(problem.to_string()),
     };
     let exchange = async {
         socket.send(&[]).await?;
@@ -27,11 +27,11 @@ pub(super) async fn run(address: &str, timeout: Duration) -> RunResult {
     }
 }
 
-async fn open(address: &str) -> Result<(UdpSocket, SocketAddr), String> {
-    let wrong = |problem: String| format!("dial udp: {problem}");
+async fn open(address: &str) -> Result<(UdpSocket, SocketAddr), RunError> {
+    let wrong = |problem: RunError| RunError::from(format!("dial udp: {problem}"));
     let (host, port) = dial::host_and_port(dial::Protocol::Udp, address).map_err(wrong)?;
     let peers = dial::resolve(host, port).await.map_err(wrong)?;
-    let Some(&peer) = peers.first() else { return Err(wrong(format!("lookup {host}: no such host"))) };
+    let Some(&peer) = peers.first() else { return Err(wrong(format!("lookup {host}: no such host").into())) };
     let any: SocketAddr = match peer {
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),

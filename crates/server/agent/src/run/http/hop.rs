@@ -15,6 +15,7 @@ use hyper::{Method, Request, StatusCode, Uri};
 
 use super::Url;
 use crate::definition::Http;
+use crate::run::RunError;
 
 /// Headers that describe the body, and are sent only with it.
 const OF_BODY: [HeaderName; 4] = [CONTENT_ENCODING, CONTENT_LANGUAGE, CONTENT_LOCATION, CONTENT_TYPE];
@@ -51,7 +52,7 @@ impl<'a> Hop<'a> {
     }
 
     /// The request that follows a redirect with this status and `Location`.
-    pub(super) fn next(&self, location: &str, status: StatusCode) -> Result<Self, String> {
+    pub(super) fn next(&self, location: &str, status: StatusCode) -> Result<Self, RunError> {
         let url = self.url.join(location)?;
         let keeps_method = matches!(status, StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT);
         let is_relative = Url::parse(location).is_ok_and(|to| to.scheme.is_empty());
@@ -79,7 +80,7 @@ impl<'a> Hop<'a> {
         if self.has_body { &self.check.body } else { "" }
     }
 
-    pub(super) fn request(&self) -> Result<Request<Full<Bytes>>, String> {
+    pub(super) fn request(&self) -> Result<Request<Full<Bytes>>, RunError> {
         let mut request = Request::new(Full::new(Bytes::from(self.body().to_owned())));
         *request.method_mut() = Method::from_bytes(self.method.as_bytes())
             .map_err(|_| format!("net/http: invalid method {:?}", self.method))?;
@@ -92,9 +93,9 @@ impl<'a> Hop<'a> {
     }
 
     /// Adds the headers of the definition.
-    fn set_given(&self, headers: &mut HeaderMap) -> Result<(), String> {
+    fn set_given(&self, headers: &mut HeaderMap) -> Result<(), RunError> {
         if self.check.headers.len() > HEADERS_MAX {
-            return Err(format!("the check has more than {HEADERS_MAX} headers"));
+            return Err(format!("the check has more than {HEADERS_MAX} headers").into());
         }
         for (name, value) in &self.check.headers {
             let no_name = |_| format!("net/http: invalid header field name {name:?}");
@@ -179,6 +180,6 @@ mod tests {
         let headers = (0..30_000).map(|number| (format!("h{number}"), String::new())).collect();
         let check = Http { method: "GET".into(), headers, ..Http::default() };
         let error = Hop::first(&check, Url::parse("http://a/").unwrap()).request().unwrap_err();
-        assert_eq!(error, "the check has more than 16384 headers");
+        assert_eq!(error.to_string(), "the check has more than 16384 headers");
     }
 }
