@@ -16,3 +16,4 @@ pub mod swim;
 pub mod wire;
 
 pub use gossip::*;
+pub use swim::NotAdmitted;

@@ -80,7 +80,7 @@ pub use counters::Counters;
 pub use effect::{Effect, Event};
 pub use exchanging::Refused;
 pub use member::{Member, Profile};
-pub use owner::{Admit, IsSame, Keep, Others, Owner};
+pub use owner::{Admit, IsSame, Keep, NotAdmitted, Others, Owner};
 pub(crate) use random::Random;
 pub use rumours::Class;
 pub use size::bytes_max;

@@ -13,6 +13,7 @@ use tokio::time::timeout;
 
 use crate::consul::{ConsulConnection, ConsulHandler, Opening};
 use crate::enrol::{self, Registrar};
+use crate::error::Denial;
 use crate::greet::{self, GreetError};
 use crate::identity::{Identity, Role};
 use crate::inbound::{Handler, Peer};
@@ -173,7 +174,7 @@ impl Greeter {
                 return Err(NotAccepted::Enrolled);
             }
         }
-        let permit = consul.quota.connect(address.ip()).map_err(NotAccepted::Denied)?;
+        let permit = consul.quota.connect(address.ip()).map_err(|Denial(reason)| NotAccepted::Denied(reason))?;
         Ok(Greeted::Consul(consul.serve(stream, address, first), permit))
     }
 
@@ -227,7 +228,7 @@ impl Greeter {
         let accepted = choose_version(oldest, newest).and_then(|version| {
             let quota = self.quota_of(&here, &identity)?;
             if chain.first().is_some_and(|own| self.local.tls.is_revoked(own)) {
-                return Err(format!("{identity} was removed from the cluster"));
+                return Err(format!("{identity} was removed from the cluster").into());
             }
             let remote = Some(&*identity.datacenter).filter(|there| *there != here.datacenter);
             let (role, checked) = match identity.role {
@@ -239,7 +240,7 @@ impl Greeter {
         });
         let (version, quota, permit) = match accepted {
             Ok(accepted) => accepted,
-            Err(text) => return deny(stream, text).await,
+            Err(Denial(text)) => return deny(stream, text).await,
         };
         let welcome = Greeting::Welcome { version, calls_max: self.calls_max, identity: here };
         greet::write(&mut stream, &[], &welcome).await?;
@@ -265,7 +266,7 @@ impl Greeter {
     }
 
     /// The quota of a caller, if it belongs here.
-    fn quota_of(&self, here: &Identity, caller: &Identity) -> Result<&Arc<Quota>, String> {
+    fn quota_of(&self, here: &Identity, caller: &Identity) -> Result<&Arc<Quota>, Denial> {
         match (caller.role, &self.remote_servers) {
             (Role::Server, Some(quota)) if caller.datacenter != here.datacenter => Ok(quota),
             (Role::Server, _) => check_local(here, caller).map(|()| &self.servers),
@@ -284,7 +285,7 @@ impl Greeter {
 }
 
 /// The newest version that both sides speak.
-fn choose_version(oldest: u8, newest: u8) -> Result<u8, String> {
+fn choose_version(oldest: u8, newest: u8) -> Result<u8, Denial> {
     let version = newest.min(VERSION_NEWEST);
     if version >= oldest.max(VERSION_OLDEST) {
         return Ok(version);
@@ -292,15 +293,15 @@ fn choose_version(oldest: u8, newest: u8) -> Result<u8, String> {
     Err(format!(
         "this server speaks versions {VERSION_OLDEST} to {VERSION_NEWEST} of the protocol between nodes, and the calling \
          node {oldest} to {newest}; upgrade the older one"
-    ))
+    ).into())
 }
 
 /// Whether the caller is of this datacenter and cluster.
-fn check_local(here: &Identity, caller: &Identity) -> Result<(), String> {
+fn check_local(here: &Identity, caller: &Identity) -> Result<(), Denial> {
     if here.datacenter != caller.datacenter {
         let here = &here.datacenter;
         let there = &caller.datacenter;
-        return Err(format!("this server is in datacenter {here:?}, and the calling node in {there:?}"));
+        return Err(format!("this server is in datacenter {here:?}, and the calling node in {there:?}").into());
     }
     if let (Some(here), Some(there)) = (here.cluster, caller.cluster)
         && here != there
@@ -308,7 +309,8 @@ fn check_local(here: &Identity, caller: &Identity) -> Result<(), String> {
         return Err(format!(
             "the calling node belongs to a different cluster ({there}) than this server ({here}); \
              to move a server from one to the other, stop it, move its data directory aside and start it again"
-        ));
+        )
+        .into());
     }
     Ok(())
 }

@@ -23,7 +23,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
 use crate::dial::{connect, request_tls, resolve};
-use crate::error::{DialError, DialProblem};
+use crate::error::{Denial, DialError, DialProblem};
 use crate::greet::{self, GreetError};
 use crate::tls::{Current, Tls};
 use crate::wire::{ENROLMENT, Greeting, Malformed};
@@ -48,7 +48,7 @@ pub trait Registrar: Send + Sync + 'static {
     }
 
     /// Answers a caller that has proved nothing. An error is sent to the caller, and logged.
-    fn enrol(&self, request: Bytes, from: SocketAddr) -> BoxFuture<'static, Result<Bytes, String>>;
+    fn enrol(&self, request: Bytes, from: SocketAddr) -> BoxFuture<'static, Result<Bytes, Denial>>;
 }
 
 /// Sends a request to the [`Registrar`] of whichever server is at `address`, which is `host:port`. Nothing is sent
@@ -89,9 +89,16 @@ pub async fn certificates_at(host: &Host, tls: &Tls, address: &str) -> Result<Ve
 }
 
 /// What [`answer_as_new`] says.
-pub const NEW_SERVER: &str = "this server is new, and waits to join a cluster";
+const NEW_SERVER: &str = "this server is new, and waits to join a cluster";
 
-/// Refuses every caller with [`NEW_SERVER`], one at a time. Returns only if it can't listen.
+impl DialProblem {
+    /// Whether the other side is [a new server](answer_as_new). The wire has only the text of a denial to say so.
+    pub fn is_new_server(&self) -> bool {
+        matches!(self, Self::Denied(text) if text == NEW_SERVER)
+    }
+}
+
+/// Refuses every caller as a new server, one at a time. Returns only if it can't listen.
 pub async fn answer_as_new(host: &Host, at: SocketAddr) -> io::Error {
     const CALLER_TIMEOUT: Duration = Duration::from_millis(500);
     let answering = async {
@@ -133,11 +140,11 @@ pub(crate) async fn answer(
     let answer = registrar.enrol(request, from).await;
     match &answer {
         Ok(answer) => write(&mut stream, CONTENT, answer).await?,
-        Err(text) => write(&mut stream, REFUSAL, text.as_bytes()).await?,
+        Err(Denial(text)) => write(&mut stream, REFUSAL, text.as_bytes()).await?,
     }
     // The caller may have closed its side already.
     let _ = stream.shutdown().await;
-    Ok(answer.err())
+    Ok(answer.err().map(|Denial(text)| text))
 }
 
 async fn write(stream: &mut Box<dyn Stream>, kind: u8, message: &[u8]) -> io::Result<()> {

@@ -11,7 +11,7 @@ use quorate_base::clients::{ClientGuard, Clients};
 use quorate_base::metrics::Registry;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::error::Refusal;
+use crate::error::{Denial, Refusal};
 use crate::machine::Budget;
 
 /// The limits of a [`Server`](crate::Server).
@@ -78,7 +78,7 @@ impl Quota {
     }
 
     /// Makes room for a connection, or says why there is none.
-    pub(crate) fn connect(&self, address: IpAddr) -> Result<ConnectionPermit, String> {
+    pub(crate) fn connect(&self, address: IpAddr) -> Result<ConnectionPermit, Denial> {
         let Limits { connections_max, connections_per_address_max, .. } = self.limits;
         let connection = self.connections.clone().try_acquire_owned();
         let connection = connection.map_err(|_| {

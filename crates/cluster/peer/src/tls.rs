@@ -34,6 +34,8 @@ use rustls::{ClientConfig, ServerConfig};
 use tokio::sync::{Notify, watch};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
+use crate::error::Denial;
+
 /// What a server without a certificate answers to a caller that asks for TLS.
 pub(crate) const NO_TLS: &str = "this server has no certificate and accepts only connections without TLS";
 
@@ -443,16 +445,16 @@ impl Current {
     }
 
     /// Whether a caller's certificate may be a client agent's. The handshake accepts those of other datacenters too.
-    pub(crate) fn check_client(&self, chain: &[CertificateDer<'_>]) -> Result<(), String> {
+    pub(crate) fn check_client(&self, chain: &[CertificateDer<'_>]) -> Result<(), Denial> {
         if self.remote_authorities.is_empty() {
             return Ok(());
         }
-        self.require_configured_ca(chain).map_err(|_| "its certificate is from a different datacenter".to_owned())
+        self.require_configured_ca(chain).map_err(|_| "its certificate is from a different datacenter".into())
     }
 
     /// Whether a caller's certificate may be a server's, here or in a `remote` datacenter.
     /// Only the configured authorities count here.
-    pub(crate) fn check_server(&self, chain: &[CertificateDer<'_>], remote: Option<&str>) -> Result<(), String> {
+    pub(crate) fn check_server(&self, chain: &[CertificateDer<'_>], remote: Option<&str>) -> Result<(), Denial> {
         if !self.is_required && chain.is_empty() {
             return Ok(());
         }
@@ -463,10 +465,10 @@ impl Current {
         match verify(name.as_ref()) {
             Ok(()) => Ok(()),
             Err(Refusal::WrongName { wanted, .. } | Refusal::CommonNameOnly(wanted)) if verify(None).is_ok() => {
-                Err(format!("its certificate is not valid for {wanted}, as a server's must be"))
+                Err(format!("its certificate is not valid for {wanted}, as a server's must be").into())
             }
-            Err(_) if self.is_managed => Err("its certificate is not from the CA of its datacenter".to_owned()),
-            Err(_) => Err("its certificate was issued to a client agent".to_owned()),
+            Err(_) if self.is_managed => Err("its certificate is not from the CA of its datacenter".into()),
+            Err(_) => Err("its certificate was issued to a client agent".into()),
         }
     }
 }

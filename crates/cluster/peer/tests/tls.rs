@@ -9,6 +9,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use quorate_base::Host;
 use quorate_base::metrics::Registry;
+use quorate_peer::Denial;
 use quorate_peer::*;
 use quorate_tls::Roots;
 use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
@@ -190,8 +191,8 @@ impl Registrar for Issuing {
         vec![self.0.clone()]
     }
 
-    fn enrol(&self, request: Bytes, _: SocketAddr) -> BoxFuture<'static, Result<Bytes, String>> {
-        Box::pin(async { if request.is_empty() { Err("no".to_owned()) } else { Ok(request) } })
+    fn enrol(&self, request: Bytes, _: SocketAddr) -> BoxFuture<'static, Result<Bytes, Denial>> {
+        Box::pin(async { if request.is_empty() { Err("no".into()) } else { Ok(request) } })
     }
 }
 

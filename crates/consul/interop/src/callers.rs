@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 
-use quorate_gossip::Gossip;
+use quorate_gossip::{Gossip, NotAdmitted};
 use quorate_node::extension::{Internals, allows_consul_agents};
 use quorate_node::{Asker, Handle, Wan};
 use quorate_protocol::tags::{Member, Presence, check_build};
@@ -13,7 +13,7 @@ use crate::wan::MAY_GO_BACK;
 
 /// The standing of a caller that speaks Consul's protocol, or why it has none.
 pub fn admit(node: &Handle, address: IpAddr) -> Result<Asker, Refusal> {
-    identify(node, address).map(|(asker, _)| asker).map_err(Refusal::Rejected)
+    identify(node, address).map(|(asker, _)| asker).map_err(Refusal::rejected)
 }
 
 /// The release of such a caller; zeros if that is not known.
@@ -32,7 +32,7 @@ fn mixed_wan(node: &Handle) -> Option<&Wan> {
 }
 
 /// A server that shares an agent's address has the agent's standing. Its own release counts, since it keeps copies.
-fn identify(node: &Handle, address: IpAddr) -> Result<(Asker, [u32; 3]), String> {
+fn identify(node: &Handle, address: IpAddr) -> Result<(Asker, [u32; 3]), NotAdmitted> {
     let agent = Internals::of(node).gossip().map_or(Ok(None), |gossip| agent_at(gossip, address.to_canonical()))?;
     if let Some(release) = agent.filter(|_| !has_server_at(node, address)) {
         return Ok((Asker::Client(address), release));
@@ -47,11 +47,12 @@ fn identify(node: &Handle, address: IpAddr) -> Result<(Asker, [u32; 3]), String>
         "{} for this caller: this server of Quorate knows no client agent of Consul at {address}; an agent must be \
          in the gossip pool, and call from the address that it advertises",
         ReadError::NoLeader
-    ))
+    )
+    .into())
 }
 
 /// The release of the agent at this address, if there is one; or why it may not call.
-fn agent_at(gossip: &Gossip, address: IpAddr) -> Result<Option<[u32; 3]>, String> {
+fn agent_at(gossip: &Gossip, address: IpAddr) -> Result<Option<[u32; 3]>, NotAdmitted> {
     let is_alive = |member: &Member| member.presence == Presence::Alive;
     let mut agents: Vec<_> = gossip.members_at(address).iter().map(Member::from).collect();
     agents.retain(Member::is_consul_agent);
@@ -60,7 +61,7 @@ fn agent_at(gossip: &Gossip, address: IpAddr) -> Result<Option<[u32; 3]>, String
         agents.retain(is_alive);
     }
     if !agents.is_empty() && !allows_consul_agents(gossip) {
-        return Err("this server of Quorate does not have allow_consul_agents = true".to_owned());
+        return Err("this server of Quorate does not have allow_consul_agents = true".into());
     }
     oldest_release(&agents)
 }
@@ -68,7 +69,7 @@ fn agent_at(gossip: &Gossip, address: IpAddr) -> Result<Option<[u32; 3]>, String
 /// The release of the server of Consul that calls from this address, if it can be one; or why it is refused.
 ///
 /// Behind NAT, a server doesn't call from the address that it advertises. An unknown caller may therefore be any of them.
-fn server_at(wan: &Wan, address: IpAddr) -> Result<Option<[u32; 3]>, String> {
+fn server_at(wan: &Wan, address: IpAddr) -> Result<Option<[u32; 3]>, NotAdmitted> {
     wan.rules.check_address(address)?;
     let mut servers: Vec<_> = wan.remote_members().filter(may_call).collect();
     if servers.iter().any(|server| server.address.ip() == address) {
@@ -78,7 +79,7 @@ fn server_at(wan: &Wan, address: IpAddr) -> Result<Option<[u32; 3]>, String> {
 }
 
 /// Fails unless all are of accepted releases.
-fn oldest_release(members: &[Member]) -> Result<Option<[u32; 3]>, String> {
+fn oldest_release(members: &[Member]) -> Result<Option<[u32; 3]>, NotAdmitted> {
     members.iter().try_for_each(|member| check_build(&member.name, &member.tags))?;
     Ok(members.iter().filter_map(Member::release).min())
 }

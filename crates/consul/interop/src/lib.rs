@@ -19,6 +19,7 @@
 
 pub mod callers;
 mod duties;
+mod error;
 mod lan;
 mod members;
 mod migration;
@@ -31,6 +32,7 @@ mod wan;
 
 pub use quorate_node::extension::SendError;
 
+pub use self::error::UnreadableFile;
 pub use self::migration::uses_own_servers;
 pub use self::start::{Interop, Settings, StartError, start};
 pub use self::transport::{ConsulDatacenters, ConsulListener, ConsulTransport};

@@ -13,6 +13,7 @@ use quorate_protocol::BoxFuture;
 use quorate_protocol::tags::{PoolKind, Standing};
 use quorate_state::MigrationStatus;
 
+use crate::error::UnreadableFile;
 use crate::lan::{Rules, files, successors};
 use crate::migration::successor::{self, ConsulTokens};
 use crate::migration::{self, Follower, Reports};
@@ -48,7 +49,7 @@ impl Settings {
 pub enum StartError {
     /// What the data directory says about a migration can't be read.
     #[error("{0}")]
-    Unreadable(String),
+    Unreadable(UnreadableFile),
     /// The server has taken over from Consul's, and no longer has the setting.
     #[error(
         "this server has taken over from Consul, and its agents accept it only with migrate_from_consul = true; \

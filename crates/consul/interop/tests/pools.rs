@@ -10,7 +10,7 @@ use quorate_base::{Host, text_file};
 use quorate_consul_interop::{ConsulTransport, Interop, SendError, Settings, callers};
 use quorate_gossip::pool::Candidate;
 use quorate_gossip::wire::serf;
-use quorate_gossip::{Gossip, Owner};
+use quorate_gossip::{Gossip, NotAdmitted, Owner};
 use quorate_node::extension::Internals;
 use quorate_node::{Cluster, ClusterConfig, Config, Handle, Restore};
 use quorate_protocol::*;
@@ -84,8 +84,8 @@ impl ConsulTransport for Script {
 struct SameDatacenter;
 
 impl Owner for SameDatacenter {
-    fn admit(&self, candidate: Candidate<'_>) -> Result<(), String> {
-        if candidate.tags["dc"] == "dc1" { Ok(()) } else { Err("wrong datacenter".to_owned()) }
+    fn admit(&self, candidate: Candidate<'_>) -> Result<(), NotAdmitted> {
+        if candidate.tags["dc"] == "dc1" { Ok(()) } else { Err("wrong datacenter".into()) }
     }
 }
 

@@ -133,7 +133,7 @@ impl Call {
     /// Opens a connection for this request alone.
     pub(crate) async fn dial(&self, protocol: Protocol) -> Result<Box<dyn Stream>, Error> {
         let dialled = dial::dial(self.host(), &self.attempt.endpoint.tls, self.server().address, protocol);
-        dialled.await.map_err(Error::Unsent)
+        dialled.await
     }
 
     /// Decodes a result, a long one on another thread.

@@ -166,7 +166,7 @@ impl Driver {
     async fn run(self, host: Host, tls: Arc<Tls>, server: SocketAddr) {
         let reason = match dial::dial(&host, &tls, server, Protocol::Yamux).await {
             Ok(stream) => self.explain(&tls, &self.serve(stream).await),
-            Err(reason) => reason,
+            Err(error) => error.to_string(),
         };
         tracing::debug!(%server, reason, "connection to a Consul server ended");
         self.0.state().close(reason);

@@ -41,11 +41,13 @@ pub(crate) async fn dial(
     tls: &Tls,
     server: SocketAddr,
     protocol: Protocol,
-) -> Result<Box<dyn Stream>, String> {
+) -> Result<Box<dyn Stream>, Error> {
     let connected = timeout(CONNECT_TIMEOUT, host.network.connect(server)).await;
-    let stream = connected.map_err(|_| "the attempt to connect timed out")?.map_err(|error| error.to_string())?;
+    let stream = connected.map_err(|_| Error::Unsent("the attempt to connect timed out".to_owned()))?;
+    let stream = stream.map_err(|error| Error::Unsent(error.to_string()))?;
     let begun = timeout(HANDSHAKE_TIMEOUT, begin(stream, tls, protocol)).await;
-    begun.map_err(|_| "the TLS handshake timed out")?.map_err(|error| explain(tls, &error))
+    let begun = begun.map_err(|_| Error::Unsent("the TLS handshake timed out".to_owned()))?;
+    begun.map_err(|error| Error::Unsent(explain(tls, &error)))
 }
 
 async fn begin(mut stream: Box<dyn Stream>, tls: &Tls, protocol: Protocol) -> io::Result<Box<dyn Stream>> {
@@ -87,7 +89,7 @@ pub(crate) async fn insecure(
     method: &str,
     arguments: &[u8],
 ) -> Result<Returned, Error> {
-    let mut stream = dial(host, tls, server, Protocol::Insecure).await.map_err(Error::Unsent)?;
+    let mut stream = dial(host, tls, server, Protocol::Insecure).await?;
     let request = message::request(method, &Encoded(arguments));
     let exchange = async {
         send(&mut stream, &request).await?;

@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::fields::{Binary, Fields};
 
 pub(crate) async fn fire(call: &Call, event: &Event) -> Result<Reply, Error> {
-    let payload = to_gossip(event).map_err(Refusal::Rejected)?.payload;
+    let payload = to_gossip(event)?.payload;
     // Any server can gossip, so this works without a leader.
     let arguments = Fields::new().with("Name", &event.name).with("Payload", Binary(&payload)).with("AllowStale", true);
     call.write("Internal.EventFire", arguments).await.map(|_| Reply::Done)
@@ -48,14 +48,10 @@ async fn keyring(call: &Call, request: &KeyRequest, relay_factor: u8, scope: Fie
     Ok(field(&returned.value()?, "Responses").items().iter().map(pool_keys).collect())
 }
 
+/// Consul has one list for the members' errors and remarks, and doesn't name those that were silent.
 fn pool_keys(response: &Value<'_>) -> PoolKeys {
     let datacenter = field(response, "Datacenter").text();
     let is_wan = field(response, "WAN").is_true();
-    PoolKeys { datacenter, is_wan, report: report(response) }
-}
-
-/// Consul has one list for the members' errors and remarks, and doesn't name those that were silent.
-fn report(response: &Value<'_>) -> Result<KeyReport, String> {
     let messages = field(response, "Messages").fields();
     let messages: BTreeMap<_, _> =
         messages.map(|(name, text)| (String::from_utf8_lossy(name).into(), text.text())).collect();
@@ -63,11 +59,12 @@ fn report(response: &Value<'_>) -> Result<KeyReport, String> {
     let keys = counts(field(response, "Keys"));
     let primary_keys = counts(field(response, "PrimaryKeys"));
     let report = KeyReport { members, answers: members, keys, primary_keys, ..KeyReport::default() };
-    match field(response, "Error").text() {
+    let report = match field(response, "Error").text() {
         error if error.is_empty() => Ok(KeyReport { remarks: messages, ..report }),
         error if messages.is_empty() => Err(error),
         _ => Ok(KeyReport { failures: messages, ..report }),
-    }
+    };
+    PoolKeys { datacenter, is_wan, report }
 }
 
 /// How many members have each key.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use quorate_base::Account;
 use quorate_base::account::{Charge, NoRoom};
 use quorate_base::msgpack::{Malformed, Scan, Value};
+use quorate_protocol::Refusal;
 
 /// What any call is charged: about the memory of a waiting query with its decoded arguments.
 pub(crate) const CALL_BYTES: usize = 4 << 10;
@@ -108,9 +109,9 @@ impl Request {
 }
 
 /// Some arguments are MessagePack inside a string of bytes. This applies the limit on values before those are decoded.
-pub(crate) fn check_nested(bytes: &[u8]) -> Result<(), String> {
+pub(crate) fn check_nested(bytes: &[u8]) -> Result<(), Refusal> {
     let mut scan = Scan::default();
     // Decoding reports any other fault, and gets no further than this does.
     let _ = scan.end(bytes);
-    if scan.values() > VALUES_MAX { Err(Unread::TooMany.to_string()) } else { Ok(()) }
+    if scan.values() > VALUES_MAX { Err(Refusal::rejected(Unread::TooMany)) } else { Ok(()) }
 }

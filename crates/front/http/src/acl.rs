@@ -6,7 +6,7 @@ use base64::Engine as _;
 use quorate_api::acl::{self as api, Time};
 use quorate_base::duration::GoDuration;
 use quorate_node::Handle;
-use quorate_protocol::{DefaultPolicy, rules_of_identities};
+use quorate_protocol::{DefaultPolicy, InvalidRequest, rules_of_identities};
 use quorate_state::{
     AclEntry, AuthMethod, BindingRule, Grants, Link, NodeIdentity, Policy, Role, ServiceIdentity, TemplatedPolicy,
     Token, parse_id,
@@ -275,18 +275,18 @@ pub(crate) fn default_policy(node: &Handle) -> &'static str {
 }
 
 /// The id in a client's text. An empty text stands for a new entry, so the nil id itself is not valid.
-fn id_or_nil(text: &str, invalid: &str) -> Result<Uuid, String> {
+fn id_or_nil(text: &str, invalid: &str) -> Result<Uuid, InvalidRequest> {
     match text {
         "" => Ok(Uuid::nil()),
-        text => parse_id(text).filter(|id| !id.is_nil()).ok_or_else(|| invalid.to_owned()),
+        text => parse_id(text).filter(|id| !id.is_nil()).ok_or_else(|| invalid.into()),
     }
 }
 
 /// The token that a client sent. `invalid` is the error for its accessor.
-pub(crate) fn stored_token(sent: api::Token, name: String, invalid: &str) -> Result<Token, String> {
+pub(crate) fn stored_token(sent: api::Token, name: String, invalid: &str) -> Result<Token, InvalidRequest> {
     let accessor = id_or_nil(&sent.accessor_id, invalid)?;
     if !sent.rules.is_empty() {
-        return Err("Rules cannot be specified for this token".to_owned());
+        return Err("Rules cannot be specified for this token".into());
     }
     let shared = api::Role {
         policies: sent.policies,
@@ -310,7 +310,7 @@ pub(crate) fn stored_token(sent: api::Token, name: String, invalid: &str) -> Res
     })
 }
 
-fn stored_grants(sent: api::Role) -> Result<Grants, String> {
+fn stored_grants(sent: api::Role) -> Result<Grants, InvalidRequest> {
     let service = |it: api::ServiceIdentity| ServiceIdentity { service: it.service_name, datacenters: it.datacenters };
     let node = |it: api::NodeIdentity| NodeIdentity { node: it.node_name, datacenter: it.datacenter };
     let template = |it: api::TemplatedPolicy| TemplatedPolicy {
@@ -327,21 +327,21 @@ fn stored_grants(sent: api::Role) -> Result<Grants, String> {
     })
 }
 
-fn stored_links(sent: Vec<api::Link>, kind: &str) -> Result<Vec<Link>, String> {
+fn stored_links(sent: Vec<api::Link>, kind: &str) -> Result<Vec<Link>, InvalidRequest> {
     let link =
         |api::Link { id, name }| Ok(Link { id: id_or_nil(&id, &format!("No such ACL {kind} with ID {id:?}"))?, name });
     sent.into_iter().map(link).collect()
 }
 
 /// The policy that a client sent.
-pub(crate) fn stored_policy(sent: api::Policy) -> Result<AclEntry, String> {
+pub(crate) fn stored_policy(sent: api::Policy) -> Result<AclEntry, InvalidRequest> {
     let id = id_or_nil(&sent.id, "Policy ID invalid UUID")?;
     let api::Policy { name, description, rules, datacenters, .. } = sent;
     Ok(AclEntry::Policy(Policy { id, name, description, rules: rules.into(), datacenters, ..Policy::default() }.into()))
 }
 
 /// The role that a client sent.
-pub(crate) fn stored_role(sent: api::Role) -> Result<AclEntry, String> {
+pub(crate) fn stored_role(sent: api::Role) -> Result<AclEntry, InvalidRequest> {
     let id = id_or_nil(&sent.id, "Role ID invalid UUID")?;
     let name = sent.name.clone();
     let description = sent.description.clone();
@@ -355,7 +355,7 @@ fn stored_config(mut config: serde_json::Map<String, serde_json::Value>) -> Stri
 }
 
 /// The auth method that a client sent.
-pub(crate) fn stored_auth_method(sent: api::AuthMethod, token_name_format: String) -> Result<AclEntry, String> {
+pub(crate) fn stored_auth_method(sent: api::AuthMethod, token_name_format: String) -> Result<AclEntry, InvalidRequest> {
     let config = sent.config.map(stored_config).unwrap_or_default();
     let method = AuthMethod {
         name: sent.name,
@@ -372,7 +372,7 @@ pub(crate) fn stored_auth_method(sent: api::AuthMethod, token_name_format: Strin
 }
 
 /// The binding rule that a client sent.
-pub(crate) fn stored_binding_rule(sent: api::BindingRule) -> Result<AclEntry, String> {
+pub(crate) fn stored_binding_rule(sent: api::BindingRule) -> Result<AclEntry, InvalidRequest> {
     let rule = BindingRule {
         id: id_or_nil(&sent.id, "Binding Rule ID invalid UUID")?,
         description: sent.description,

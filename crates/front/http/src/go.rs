@@ -3,9 +3,18 @@
 pub(crate) use quorate_base::quote::quote;
 pub(crate) use quorate_base::strconv::parse_bool;
 
+/// Why a text is not a number, as Go's `strconv` says it.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("strconv.{function}: parsing {}: {problem}", quote(.text))]
+pub(crate) struct InvalidNumber {
+    function: &'static str,
+    text: String,
+    problem: &'static str,
+}
+
 /// Parses an unsigned number like Go's `strconv.ParseUint` in base 10, with the same errors.
-pub(crate) fn parse_unsigned(text: &str) -> Result<u64, String> {
-    let error = |what: &str| format!("strconv.ParseUint: parsing {}: {what}", quote(text));
+pub(crate) fn parse_unsigned(text: &str) -> Result<u64, InvalidNumber> {
+    let error = |problem| InvalidNumber { function: "ParseUint", text: text.to_owned(), problem };
     if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(error("invalid syntax"));
     }
@@ -13,8 +22,8 @@ pub(crate) fn parse_unsigned(text: &str) -> Result<u64, String> {
 }
 
 /// Parses a number that may have a sign like Go's `strconv.Atoi`, with the same errors.
-pub(crate) fn parse_signed(text: &str) -> Result<i64, String> {
-    let error = |what: &str| format!("strconv.Atoi: parsing {}: {what}", quote(text));
+pub(crate) fn parse_signed(text: &str) -> Result<i64, InvalidNumber> {
+    let error = |problem| InvalidNumber { function: "Atoi", text: text.to_owned(), problem };
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(error("invalid syntax"));
@@ -41,9 +50,12 @@ mod tests {
     fn numbers_parse_as_in_go() {
         assert_eq!((parse_signed("-7"), parse_signed("+7")), (Ok(-7), Ok(7)));
         for text in ["", "-", "x", "1.0"] {
-            assert_eq!(parse_signed(text), Err(format!("strconv.Atoi: parsing {text:?}: invalid syntax")));
+            assert_eq!(
+                parse_signed(text).unwrap_err().to_string(),
+                format!("strconv.Atoi: parsing {text:?}: invalid syntax")
+            );
         }
-        assert!(parse_signed("99999999999999999999").unwrap_err().ends_with("value out of range"));
+        assert!(parse_signed("99999999999999999999").unwrap_err().to_string().ends_with("value out of range"));
         assert_eq!(parse_unsigned("18446744073709551615"), Ok(u64::MAX));
         for (text, what) in [
             ("", r#"parsing "": invalid syntax"#),
@@ -52,7 +64,7 @@ mod tests {
             ("1_0", r#"parsing "1_0": invalid syntax"#),
             ("18446744073709551616", r#"parsing "18446744073709551616": value out of range"#),
         ] {
-            assert_eq!(parse_unsigned(text), Err(format!("strconv.ParseUint: {what}")));
+            assert_eq!(parse_unsigned(text).unwrap_err().to_string(), format!("strconv.ParseUint: {what}"));
         }
     }
 

@@ -61,7 +61,7 @@ mod views;
 
 pub use audit::AuditSink;
 pub use blocked_paths::{UselessBlock, check_blocked};
-pub use local::{Hooks, Leaving, Local, LogSource, Reloading, SettingToken, Xds};
+pub use local::{HookError, Hooks, Leaving, Local, LogSource, Reloading, SettingToken, Xds};
 pub use networks::{InvalidNetwork, Network};
 pub use origins::{InvalidOrigin, Origin};
 pub use query::declared::{Kind as ParameterKind, Parameter, Takes};

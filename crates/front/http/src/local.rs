@@ -59,11 +59,16 @@ pub struct Xds {
     pub has_program: Box<dyn Fn(&str) -> bool + Send + Sync>,
 }
 
+/// Why the agent did not reload or set a token. The message is for the client.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct HookError(pub String);
+
 /// A reload in progress.
-pub type Reloading = Pin<Box<dyn Future<Output = Result<String, String>> + Send>>;
+pub type Reloading = Pin<Box<dyn Future<Output = Result<String, HookError>> + Send>>;
 
 /// A token on its way to the disk. The error is for the client.
-pub type SettingToken = Pin<Box<dyn Future<Output = Result<(), String>> + Send>>;
+pub type SettingToken = Pin<Box<dyn Future<Output = Result<(), HookError>> + Send>>;
 
 /// An agent that is leaving.
 pub type Leaving = Pin<Box<dyn Future<Output = ()> + Send>>;

@@ -165,13 +165,13 @@ pub(crate) struct Refused {
 
 impl Refused {
     /// The request itself is wrong.
-    pub(crate) fn bad_request(text: impl Into<Cow<'static, str>>) -> Self {
-        Self { status: StatusCode::BAD_REQUEST, text: text.into() }
+    pub(crate) fn bad_request(text: impl ToString) -> Self {
+        Self { status: StatusCode::BAD_REQUEST, text: text.to_string().into() }
     }
 
     /// The server did not do it. Consul also answers this way to many client errors.
-    pub(crate) fn internal(text: impl Into<Cow<'static, str>>) -> Self {
-        Self { status: StatusCode::INTERNAL_SERVER_ERROR, text: text.into() }
+    pub(crate) fn internal(text: impl ToString) -> Self {
+        Self { status: StatusCode::INTERNAL_SERVER_ERROR, text: text.to_string().into() }
     }
 
     /// The body is larger than allowed.

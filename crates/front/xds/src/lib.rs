@@ -16,6 +16,7 @@
 //! - Every way into a service passes `plan::guard`, in its sidecar or a terminating gateway, except the paths that its registration exposes.
 
 mod delta;
+mod error;
 mod follow;
 mod inputs;
 mod plan;

@@ -10,6 +10,7 @@ use quorate_base::panics::OrAbort as _;
 use ring::digest::{SHA256, digest};
 use serde_json::Value;
 
+use crate::error::InvalidResource;
 use crate::schema::{self, TYPE_PREFIX};
 
 /// A type of resource, in the order in which changes are sent.
@@ -118,7 +119,7 @@ pub(crate) struct Offers {
 pub(crate) struct Encoder(Mutex<HashMap<Version, Weak<Resource>>>);
 
 impl Encoder {
-    pub(crate) fn encode(&self, kind: Kind, json: Value) -> Result<Arc<Resource>, String> {
+    pub(crate) fn encode(&self, kind: Kind, json: Value) -> Result<Arc<Resource>, InvalidResource> {
         self.encode_once(kind, Version::of(format!("{kind:?}{json}").as_bytes()), || json)
     }
 
@@ -128,7 +129,7 @@ impl Encoder {
         kind: Kind,
         version: Version,
         json: impl FnOnce() -> Value,
-    ) -> Result<Arc<Resource>, String> {
+    ) -> Result<Arc<Resource>, InvalidResource> {
         if let Some(resource) = self.0.lock().or_abort().get(&version).and_then(Weak::upgrade) {
             return Ok(resource);
         }

@@ -125,8 +125,8 @@ fn complete_service(service: &mut serde_json::Value) {
 /// A service in the agent's types, or the agent's error message.
 pub(super) fn service_of(json: &serde_json::Value) -> Result<ServiceDefinition, String> {
     let request = request_of(json.clone())?;
-    let service = request.clone().try_into().map_err(|error: quorate_agent::DefinitionError| error.0)?;
-    quorate_mesh::parts::check_registration(&request).map(|()| service)
+    let service = request.clone().try_into().map_err(|error: quorate_agent::DefinitionError| error.to_string())?;
+    quorate_mesh::parts::check_registration(&request).map(|()| service).map_err(|error| error.to_string())
 }
 
 /// A service as a request would have it.

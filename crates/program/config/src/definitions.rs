@@ -249,7 +249,7 @@ impl Definition {
 
     fn check_of_its_own(&self) -> Result<CheckDefinition, Finding> {
         let check = check_from_file(&self.json()).map_err(|error| self.blame(&error.to_string()))?;
-        check.try_into().map_err(|error: quorate_agent::DefinitionError| self.blame(&error.0))
+        check.try_into().map_err(|error: quorate_agent::DefinitionError| self.blame(&error.to_string()))
     }
 
     /// What has to hold for any agent.

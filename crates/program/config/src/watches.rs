@@ -184,7 +184,7 @@ fn http(written: WrittenHttp) -> Result<Handler, (&'static str, String)> {
     let mut headers: Vec<(String, String)> = Vec::new();
     let given = written.header.unwrap_or_default();
     let counts = given.iter().map(|(name, values)| (name.as_str(), values.len()));
-    quorate_protocol::validate::headers(counts).map_err(|problem| ("header", problem))?;
+    quorate_protocol::validate::headers(counts).map_err(|problem| ("header", problem.to_string()))?;
     for (name, values) in given {
         headers.extend(values.into_iter().map(|value| (name.clone(), value)));
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_base::{Backoff, Host};
 use quorate_cloud::Environment;
 use quorate_cloud::join::{Machine, Query};
-use quorate_node::Discovery;
+use quorate_node::{Discovery, LookupError};
 use quorate_protocol::BoxFuture;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -56,13 +56,13 @@ impl Discovery for Cloud {
         self.query.to_string()
     }
 
-    fn addresses(&self) -> BoxFuture<'_, Result<Vec<SocketAddr>, String>> {
+    fn addresses(&self) -> BoxFuture<'_, Result<Vec<SocketAddr>, LookupError>> {
         Box::pin(async move {
             let mut cache = self.cache.lock().await;
             if Instant::now() >= cache.expires {
                 self.refresh(&mut cache).await;
             }
-            cache.outcome.clone()
+            cache.outcome.clone().map_err(LookupError::Discovery)
         })
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_auth::{Identity, Method, SystemWeb, Web, fill_in};
 use quorate_base::Host;
 use quorate_node::{Introducer, Newcomer};
-use quorate_protocol::BoxFuture;
+use quorate_protocol::{BoxFuture, Refusal};
 use quorate_state::Secret;
 
 use quorate_config::introduced;
@@ -32,10 +32,10 @@ impl JwtIntroducer {
 }
 
 impl Introducer for JwtIntroducer {
-    fn admit<'a>(&'a self, node: &'a str, intro_token: &'a Secret) -> BoxFuture<'a, Result<(), String>> {
+    fn admit<'a>(&'a self, node: &'a str, intro_token: &'a Secret) -> BoxFuture<'a, Result<(), Refusal>> {
         Box::pin(async move {
             let verified = self.method.verify(&intro_token.exposed).await;
-            let identity = verified.map_err(|error| format!("Failed JWT authorization: {error}"))?;
+            let identity = verified.map_err(|error| Refusal::denied(format!("Failed JWT authorization: {error}")))?;
             let settings = self.settings.clone();
             let node = node.to_owned();
             let check = move || {
@@ -44,7 +44,8 @@ impl Introducer for JwtIntroducer {
                     false => Err("Failed JWT claim assertion".to_owned()),
                 })
             };
-            self.host.offload(check).await.ok_or("this server is stopping")?
+            let checked = self.host.offload(check).await.ok_or_else(|| Refusal::denied("this server is stopping"))?;
+            checked.map_err(Refusal::denied)
         })
     }
 

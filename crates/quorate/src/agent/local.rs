@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use quorate_agent::catalog::NodeCatalog;
 use quorate_agent::{Agent, AgentTls, MeshSettings, Settings as AgentSettings};
 use quorate_base::Host;
-use quorate_http::{Hooks, Leaving, Local, Reloading, SettingToken};
+use quorate_http::{HookError, Hooks, Leaving, Local, Reloading, SettingToken};
 use quorate_node::Handle;
 use quorate_node::extension::Migrations;
 use tokio::sync::{mpsc, oneshot};
@@ -106,8 +106,10 @@ impl Program {
                 let reload = reload.clone();
                 Box::pin(async move {
                     let (sender, receiver) = oneshot::channel();
-                    reload.try_send(sender).map_err(|_| "too many reloads are waiting already".to_owned())?;
-                    receiver.await.unwrap_or_else(|_| Err("the agent is stopping".to_owned()))
+                    reload
+                        .try_send(sender)
+                        .map_err(|_| HookError("too many reloads are waiting already".to_owned()))?;
+                    receiver.await.unwrap_or_else(|_| Err("the agent is stopping".to_owned())).map_err(HookError)
                 })
             })),
             leave: Some(Arc::new(move || -> Leaving {
@@ -122,7 +124,7 @@ impl Program {
             })),
             set_token: Some(Arc::new(move |purpose, secret| -> SettingToken {
                 let tokens = tokens.clone();
-                Box::pin(async move { tokens.set(purpose, secret).await })
+                Box::pin(async move { tokens.set(purpose, secret).await.map_err(HookError) })
             })),
             migrations,
             xds: None,

@@ -176,7 +176,7 @@ impl Agent {
         if count > CHECKS_OF_SERVICE_MAX {
             let text =
                 format!("{count} checks in one registration are more than {CHECKS_OF_SERVICE_MAX}, which is the limit");
-            return Err(DefinitionError(text).into());
+            return Err(DefinitionError::Other(text).into());
         }
         let definition = ServiceDefinition::try_from(body)?;
         let ids: Vec<String> = definition.ids().map(str::to_owned).collect();
@@ -470,7 +470,7 @@ impl Agent {
         for receipt in receipts {
             kept = kept.and(receipt.received().await);
         }
-        kept.map_err(AgentError::NotKept)
+        kept.map_err(|error| AgentError::NotKept(error.to_string()))
     }
 
     fn cancels(&self) -> MutexGuard<'_, HashMap<u64, oneshot::Sender<()>>> {

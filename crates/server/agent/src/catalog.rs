@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_mesh::ConfigQuery;
-use quorate_node::{AgentToken, Handle};
+use quorate_node::{AgentToken, Handle, OwnershipError};
 use quorate_protocol::{
     Answered, Ask, Caller, Consistency, Denial, NodeEntries, Permissions, ProposeError, Query, Refusal, Wait, calls,
 };
@@ -29,19 +29,32 @@ pub struct AliasView {
     pub checks: Vec<(String, CheckStatus, String)>,
 }
 
+/// Why the catalog was not read.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum CatalogError {
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    #[error(transparent)]
+    NotOwner(#[from] OwnershipError),
+    #[error("the live node {node:?} has this node's id")]
+    IdInUse { node: String },
+    #[error("Consul's servers don't report restores")]
+    RestoresNotReported,
+}
+
 /// A catalog. Errors that are texts are for the log; the agent retries those in any case.
 pub trait Catalog: Send + Sync + 'static {
     /// The entries of this agent's node. Fails unless the node is this agent's to write.
-    fn view(&self, node: &str) -> BoxFuture<Result<NodeView, String>>;
+    fn view(&self, node: &str) -> BoxFuture<Result<NodeView, CatalogError>>;
     /// Makes a write, and waits for its outcome.
     fn write(&self, step: &Step, writer: &Writer) -> BoxFuture<Outcome>;
     /// The index of the last change to the entries of a node, once it is larger than `seen`.
-    fn changed(&self, node: &str, seen: Index) -> BoxFuture<Result<Index, String>>;
+    fn changed(&self, node: &str, seen: Index) -> BoxFuture<Result<Index, CatalogError>>;
     /// An index that changes with each restore of a snapshot, and seldom otherwise. Unless `seen` is 0, this waits a
     /// while for a larger one.
-    fn restored(&self, seen: Index) -> BoxFuture<Result<Index, String>>;
+    fn restored(&self, seen: Index) -> BoxFuture<Result<Index, CatalogError>>;
     /// The health of a service of a node, or of the node itself, as far as this token may see it.
-    fn health(&self, alias: &Alias, token: &Secret) -> BoxFuture<Result<AliasView, String>>;
+    fn health(&self, alias: &Alias, token: &Secret) -> BoxFuture<Result<AliasView, CatalogError>>;
     /// Succeeds if the servers have service identities.
     fn find_mesh(&self) -> BoxFuture<Result<(), Refusal>>;
     /// The central defaults of a proxy with their index. Unless `seen` is 0, this waits a while for a larger one.
@@ -82,8 +95,8 @@ impl NodeCatalog {
     }
 
     /// Asks the leader, or a server that knows as much.
-    async fn ask(&self, caller: Caller, query: Query, wait: Option<Wait>) -> Result<Answered, String> {
-        self.answer(caller, query, wait).await.map_err(|refusal| refusal.to_string())
+    async fn ask(&self, caller: Caller, query: Query, wait: Option<Wait>) -> Result<Answered, CatalogError> {
+        Ok(self.answer(caller, query, wait).await?)
     }
 
     async fn answer(&self, caller: Caller, query: Query, wait: Option<Wait>) -> Result<Answered, Refusal> {
@@ -101,22 +114,22 @@ impl NodeCatalog {
 
     /// Refuses while a live node of a different name has this agent's id. After a pause, the catalog shows that sooner
     /// than gossip does.
-    async fn require_unused_id(&self, name: &str) -> Result<(), String> {
+    async fn require_unused_id(&self, name: &str) -> Result<(), CatalogError> {
         let query = Query::NodeChecks { node: self.0.id().to_string().into(), filter: Default::default() };
         let answered = self.ask(self.0.acl().agent_caller(), query, None).await?;
-        let checks = answered.content().checks().map_err(|refusal| refusal.to_string())?;
+        let checks = answered.content().checks()?;
         let mut of_others = checks.iter().filter(|check| !check.node.eq_ignore_ascii_case(name));
         match of_others.find(|check| check.id == MEMBERSHIP_CHECK && check.status == CheckStatus::Passing) {
-            Some(check) => Err(format!("the live node {:?} has this node's id", check.node)),
+            Some(check) => Err(CatalogError::IdInUse { node: check.node.clone() }),
             None => Ok(()),
         }
     }
 
     /// A node without its entries. No query names just one, so this lists them all.
-    async fn node(&self, name: &str) -> Result<Option<Arc<Node>>, String> {
+    async fn node(&self, name: &str) -> Result<Option<Arc<Node>>, CatalogError> {
         let query = Query::Nodes { meta: Default::default(), filter: Default::default() };
         let answered = self.ask(self.0.acl().agent_caller(), query, None).await?;
-        let nodes = answered.content().nodes().map_err(|refusal| refusal.to_string())?;
+        let nodes = answered.content().nodes()?;
         Ok(nodes.iter().find(|node| node.name.eq_ignore_ascii_case(name)).cloned())
     }
 
@@ -128,7 +141,7 @@ impl NodeCatalog {
 }
 
 impl Catalog for NodeCatalog {
-    fn view(&self, node: &str) -> BoxFuture<Result<NodeView, String>> {
+    fn view(&self, node: &str) -> BoxFuture<Result<NodeView, CatalogError>> {
         let catalog = self.clone();
         let name = node.to_owned();
         Box::pin(async move {
@@ -139,7 +152,7 @@ impl Catalog for NodeCatalog {
                 Err(Refusal::Unsendable(_)) => {
                     NodeView { is_too_large: true, node: catalog.node(&name).await?, ..NodeView::default() }
                 }
-                Err(refusal) => return Err(refusal.to_string()),
+                Err(refusal) => return Err(refusal.into()),
             };
             catalog.0.require_own_node(view.node.as_deref())?;
             let ignores_methods = catalog.0.uses_consul_servers();
@@ -171,7 +184,7 @@ impl Catalog for NodeCatalog {
         })
     }
 
-    fn changed(&self, node: &str, seen: Index) -> BoxFuture<Result<Index, String>> {
+    fn changed(&self, node: &str, seen: Index) -> BoxFuture<Result<Index, CatalogError>> {
         let catalog = self.clone();
         let query = Query::NodeChange(node.into());
         let wait = (seen > 0).then_some(Wait { seen, at_most: WATCH_WAIT });
@@ -185,14 +198,14 @@ impl Catalog for NodeCatalog {
         })
     }
 
-    fn restored(&self, seen: Index) -> BoxFuture<Result<Index, String>> {
+    fn restored(&self, seen: Index) -> BoxFuture<Result<Index, CatalogError>> {
         // No node has the empty name, so only a restore touches it. Its index also rises when tombstones are reaped.
         let catalog = self.clone();
         let query = Query::NodeChange("".into());
         let wait = (seen > 0).then_some(Wait { seen, at_most: WATCH_WAIT });
         Box::pin(async move {
             if catalog.0.uses_consul_servers() {
-                return Err("Consul's servers don't report restores".to_owned());
+                return Err(CatalogError::RestoresNotReported);
             }
             Ok(catalog.ask(catalog.0.acl().agent_caller(), query, wait).await?.answer.index)
         })
@@ -226,12 +239,12 @@ impl Catalog for NodeCatalog {
         Some(self.0.acl().tokens().changes())
     }
 
-    fn health(&self, alias: &Alias, token: &Secret) -> BoxFuture<Result<AliasView, String>> {
+    fn health(&self, alias: &Alias, token: &Secret) -> BoxFuture<Result<AliasView, CatalogError>> {
         let catalog = self.clone();
         let alias = alias.clone();
         let caller = self.caller(token, AgentToken::Default);
         Box::pin(async move {
-            let (_, entries) = catalog.entries(caller, &alias.node).await.map_err(|refusal| refusal.to_string())?;
+            let (_, entries) = catalog.entries(caller, &alias.node).await?;
             let of_service = entries.checks.iter().filter(|check| {
                 check.service_id.is_empty() || !alias.service_id.is_empty() && check.service_id == alias.service_id
             });

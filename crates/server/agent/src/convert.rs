@@ -17,8 +17,8 @@ pub use self::effective::validate_for_catalog;
 use crate::definition::*;
 use crate::error::DefinitionError;
 
-fn wrong(text: impl Into<String>) -> DefinitionError {
-    DefinitionError(text.into())
+fn wrong(text: impl ToString) -> DefinitionError {
+    DefinitionError::Other(text.to_string())
 }
 
 impl TryFrom<api::ServiceDefinition> for ServiceDefinition {
@@ -54,13 +54,13 @@ impl ServiceDefinition {
         if body.address == "0.0.0.0" || body.address == "::" || body.address == "[::]" {
             return Err(wrong("Invalid service address"));
         }
-        validate_meta(&body.meta, &|_| false).map_err(|text| wrong(format!("Invalid Service Meta: {text}")))?;
+        validate_meta(&body.meta, &|_| false).map_err(|error| DefinitionError::Meta(error.to_string()))?;
         let ports = body.ports.part().map_err(|error| wrong(error.to_string()))?;
         api::ServicePort::check(&ports).map_err(|error| wrong(error.to_string()))?;
         let id = id_of(&body).to_owned();
         let given = checks_of(&body);
         for check in &given {
-            validate(check).map_err(|text| wrong(format!("Invalid check: {text}")))?;
+            validate(check)?;
         }
         for check in &given {
             if !check.status.is_empty() && CheckStatus::from_word(&check.status).is_none() {
@@ -146,7 +146,7 @@ impl CheckDefinition {
         if body.id.is_empty() {
             body.id.clone_from(&body.name);
         }
-        validate(&body).map_err(|text| wrong(format!("Invalid check: {text}")))?;
+        validate(&body)?;
         Ok(converted(body))
     }
 }
@@ -198,35 +198,39 @@ const WEIGHT_MAX: i64 = 65_535;
 
 fn limit_headers(headers: &BTreeMap<String, Vec<String>>) -> Result<(), DefinitionError> {
     let counts = headers.iter().map(|(name, values)| (name.as_str(), values.len()));
-    validate::headers(counts).map_err(|text| wrong(format!("Invalid check: {text}")))
+    validate::headers(counts).map_err(|error| DefinitionError::Check(error.to_string()))
 }
 
 /// Refuses a check that can't run or contradicts itself.
-fn validate(check: &api::AgentCheckDefinition) -> Result<(), String> {
+fn validate(check: &api::AgentCheckDefinition) -> Result<(), DefinitionError> {
     let is_alias = !check.alias_node.is_empty() || !check.alias_service.is_empty();
     let runs = [&check.http, &check.h2ping, &check.tcp, &check.udp, &check.grpc, &check.os_service];
     let runs = !check.script_args.is_empty() || runs.iter().any(|text| !text.is_empty());
     if check.interval.0 > 0 && check.ttl.0 > 0 {
-        return Err("Interval and TTL cannot both be specified".into());
+        return Err(DefinitionError::Check("Interval and TTL cannot both be specified".to_owned()));
     }
     if runs && check.interval.0 <= 0 {
-        return Err("Interval must be > 0 for Script, HTTP, H2PING, TCP or UDP checks".into());
+        return Err(DefinitionError::Check(
+            "Interval must be > 0 for Script, HTTP, H2PING, TCP or UDP checks".to_owned(),
+        ));
     }
     if runs && is_alias {
-        return Err("Interval cannot be set for Alias checks".into());
+        return Err(DefinitionError::Check("Interval cannot be set for Alias checks".to_owned()));
     }
     if is_alias && check.ttl.0 != 0 {
-        return Err("TTL must be not be set for Alias checks".into());
+        return Err(DefinitionError::Check("TTL must be not be set for Alias checks".to_owned()));
     }
     if !runs && !is_alias && check.ttl.0 <= 0 {
-        return Err("TTL must be > 0 for TTL checks".into());
+        return Err(DefinitionError::Check("TTL must be > 0 for TTL checks".to_owned()));
     }
     if check.output_max_size < 0 {
-        return Err("MaxOutputMaxSize must be positive".into());
+        return Err(DefinitionError::Check("MaxOutputMaxSize must be positive".to_owned()));
     }
     // Such a check would never warn. Unset, both are 0.
     if check.failures_before_warning > check.failures_before_critical {
-        return Err("FailuresBeforeWarning can't be higher than FailuresBeforeCritical".into());
+        return Err(DefinitionError::Check(
+            "FailuresBeforeWarning can't be higher than FailuresBeforeCritical".to_owned(),
+        ));
     }
     Ok(())
 }

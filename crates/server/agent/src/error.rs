@@ -2,12 +2,21 @@
 
 /// Why a definition is not acceptable. Nothing changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct DefinitionError(pub String);
+pub enum DefinitionError {
+    #[error("Invalid check: {0}")]
+    Check(String),
+    #[error("Invalid Service Meta: {0}")]
+    Meta(String),
+    /// The service's kind, proxy and Connect settings don't fit together.
+    #[error("Validation failed: {0}")]
+    Mesh(String),
+    #[error("{0}")]
+    Other(String),
+}
 
 impl From<serde_json::Error> for DefinitionError {
     fn from(error: serde_json::Error) -> Self {
-        Self(error.to_string())
+        Self::Other(error.to_string())
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_base::msgpack::{Value, put_list, put_map, put_text};
-use quorate_mesh::archived;
+use quorate_mesh::{InvalidEntry, archived};
 use quorate_state::{CONFIG_BYTES_MAX, ConfigEntry, Index, Record, fold};
 use serde_json::json;
 
@@ -36,12 +36,12 @@ pub(crate) fn read(reader: &mut archived::Reader, bytes: &[u8]) -> Result<Record
 }
 
 /// The config entries that stand for all intentions of a Consul from before 1.9.
-pub fn read_old_intentions(intentions: &[Value<'_>]) -> Result<Vec<ConfigEntry>, String> {
+pub fn read_old_intentions(intentions: &[Value<'_>]) -> Result<Vec<ConfigEntry>, InvalidEntry> {
     let mut old = OldIntentions::default();
     let mut reader = archived::Reader::default();
     for intention in intentions {
         if let Err(Unfit::LeftOut(what)) = old.add(intention) {
-            return Err(format!("it has {what}"));
+            return Err(format!("it has {what}").into());
         }
     }
     std::iter::from_fn(|| old.take(0)).filter_map(|entry| reader.read(&entry).transpose()).collect()

@@ -12,6 +12,8 @@ use ring::signature::{RSA_PKCS1_SHA256, RSA_PKCS1_SHA384, RSA_PKCS1_SHA512, RsaE
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
+use crate::error::Error;
+
 pub(crate) const ASSERTION_TYPE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 
 /// How long an assertion is valid. It is used immediately, but the provider's clock may be ahead.
@@ -30,15 +32,15 @@ pub(crate) struct AssertionSigner {
 
 impl AssertionSigner {
     /// Checks the settings. Without `audiences`, assertions are addressed to the issuer.
-    pub(crate) fn new(pem: &str, algorithm: &str, audiences: &[String], issuer: &str) -> Result<Self, String> {
+    pub(crate) fn new(pem: &str, algorithm: &str, audiences: &[String], issuer: &str) -> Result<Self, Error> {
         let (algorithm, padding): (_, &'static dyn RsaEncoding) = match algorithm {
             "" | "RS256" => ("RS256", &RSA_PKCS1_SHA256),
             "RS384" => ("RS384", &RSA_PKCS1_SHA384),
             "RS512" => ("RS512", &RSA_PKCS1_SHA512),
-            _ => return Err("'OIDCClientAssertion.KeyAlgorithm' must be RS256, RS384 or RS512".to_owned()),
+            _ => return Err("'OIDCClientAssertion.KeyAlgorithm' must be RS256, RS384 or RS512".into()),
         };
         if audiences.iter().any(String::is_empty) {
-            return Err("'OIDCClientAssertion.Audience' must not contain an empty string".to_owned());
+            return Err("'OIDCClientAssertion.Audience' must not contain an empty string".into());
         }
         let audience = match audiences {
             [] => json!(issuer),
@@ -50,7 +52,7 @@ impl AssertionSigner {
     }
 
     /// Signs on a different thread, so that a flood of logins delays no heartbeat. Providers accept each `id` once.
-    pub(crate) async fn sign(&self, client_id: &str, id: &str, host: &Host) -> Result<String, String> {
+    pub(crate) async fn sign(&self, client_id: &str, id: &str, host: &Host) -> Result<String, Error> {
         let permit = self.threads.clone().acquire_owned().await;
         let now_s = host.wall.now_ms() / 1_000;
         let header = json!({ "alg": self.algorithm, "typ": "JWT" });
@@ -67,15 +69,15 @@ impl AssertionSigner {
             key.sign(padding, &SystemRandom::new(), message.as_bytes(), &mut signature).ok()?;
             Some(format!("{message}.{}", URL_SAFE_NO_PAD.encode(signature)))
         });
-        signed.await.flatten().ok_or_else(|| "the client assertion can't be signed".to_owned())
+        signed.await.flatten().ok_or_else(|| "the client assertion can't be signed".into())
     }
 }
 
-fn rsa_key(pem: &str) -> Result<RsaKeyPair, String> {
+fn rsa_key(pem: &str) -> Result<RsaKeyPair, Error> {
     if pem.is_empty() {
-        return Err("must be set".to_owned());
+        return Err("must be set".into());
     }
     let key = quorate_tls::pem::private_key(pem.as_bytes()).map_err(|problem| format!("can't be used: {problem}"))?;
     let pair = RsaKeyPair::from_pkcs8(key.secret_der()).or_else(|_| RsaKeyPair::from_der(key.secret_der()));
-    pair.map_err(|_| "must be an RSA key of 2048, 3072 or 4096 bits, with an exponent of at least 65537".to_owned())
+    pair.map_err(|_| "must be an RSA key of 2048, 3072 or 4096 bits, with an exponent of at least 65537".into())
 }

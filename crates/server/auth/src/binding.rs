@@ -5,6 +5,7 @@ use std::cell::Cell;
 use quorate_acl::{Template, names};
 use quorate_state::{BindingRule, Grants, Link, NodeIdentity, ServiceIdentity, State, TemplatedPolicy};
 
+use crate::error::Error;
 use crate::identity::Identity;
 use crate::template::interpolate;
 
@@ -19,10 +20,10 @@ enum Target {
 }
 
 /// Checks a rule that is about to be written, given the blank identity of its auth method.
-pub fn check_rule(rule: &BindingRule, blank: &Identity) -> Result<(), String> {
-    let invalid = |problem: &str| format!("Invalid Binding Rule: {problem}");
+pub fn check_rule(rule: &BindingRule, blank: &Identity) -> Result<(), Error> {
+    let invalid = |problem: &str| Error::Refused(format!("Invalid Binding Rule: {problem}"));
     blank.matches(&rule.selector).map_err(|problem| format!("invalid Binding Rule: Selector is invalid: {problem}"))?;
-    let target = Target::of(rule).map_err(|problem| invalid(&problem))?;
+    let target = Target::of(rule).map_err(|problem| invalid(&problem.to_string()))?;
     let field = if matches!(target, Target::Template(_)) { "BindVars" } else { "BindName" };
     match interpolate(target.name_in(rule), |variable| blank.variable(variable).map(|_| "fake")) {
         Ok(name) if target.allows(&name) => Ok(()),
@@ -36,7 +37,7 @@ pub fn check_rule(rule: &BindingRule, blank: &Identity) -> Result<(), String> {
 /// As in Consul, a selector that fails does not match, a role or policy that doesn't exist is left out, and a name that
 /// turns out invalid fails the whole login. A rule whose name needs a claim that the token lacks grants nothing:
 /// `admin${value.site}` must not become `admin`.
-pub fn bind(method: &str, identity: &Identity, state: &State, datacenter: &str) -> Result<Grants, String> {
+pub fn bind(method: &str, identity: &Identity, state: &State, datacenter: &str) -> Result<Grants, Error> {
     let mut grants = Grants::default();
     for rule in state.binding_rules_of(method).filter(|rule| identity.matches(&rule.selector) == Ok(true)) {
         let kind = &rule.bind_type;
@@ -49,7 +50,7 @@ pub fn bind(method: &str, identity: &Identity, state: &State, datacenter: &str) 
         };
         let name = interpolate(target.name_in(rule), value_of).map_err(unknown)?;
         if !target.allows(&name) {
-            return Err(format!("computed {kind:?} bind name for bind target is invalid: {name:?}"));
+            return Err(format!("computed {kind:?} bind name for bind target is invalid: {name:?}").into());
         }
         match target {
             _ if lacks_claim.get() => {}
@@ -70,10 +71,10 @@ pub fn bind(method: &str, identity: &Identity, state: &State, datacenter: &str) 
 }
 
 impl Target {
-    fn of(rule: &BindingRule) -> Result<Self, String> {
+    fn of(rule: &BindingRule) -> Result<Self, Error> {
         let target = match (rule.bind_type.as_str(), rule.bind_name.as_str()) {
-            ("", _) => return Err("no BindType is set".to_owned()),
-            (_, "") => return Err("no BindName is set".to_owned()),
+            ("", _) => return Err("no BindType is set".into()),
+            (_, "") => return Err("no BindName is set".into()),
             ("service", _) => Self::Service,
             ("node", _) => Self::Node,
             ("role", _) => Self::Role,
@@ -82,12 +83,12 @@ impl Target {
                 Template::named(name)
                     .ok_or_else(|| format!("invalid BindName: no templated policy is named {name:?}"))?,
             ),
-            (other, _) => return Err(format!("unknown BindType {other:?}")),
+            (other, _) => return Err(format!("unknown BindType {other:?}").into()),
         };
         let takes_name = matches!(target, Self::Template(template) if template.takes_name());
         let is_unused = |(key, value): &(&String, &String)| !(value.is_empty() || takes_name && is_name(key));
         match rule.bind_variables.iter().find(is_unused) {
-            Some((key, _)) => Err(format!("invalid BindVars: {} has no variable {key:?}", rule.bind_name)),
+            Some((key, _)) => Err(format!("invalid BindVars: {} has no variable {key:?}", rule.bind_name).into()),
             None => Ok(target),
         }
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
+use crate::error::Error;
 use crate::identity::Identity;
 use crate::settings::JwtSettings;
 
@@ -24,8 +25,8 @@ pub(crate) struct Claims {
 
 impl Claims {
     /// Reads the payload of a token.
-    pub(crate) fn parse(payload: &[u8]) -> Result<Self, String> {
-        let malformed = |problem: &str| format!("failed to unmarshal claims: {problem}");
+    pub(crate) fn parse(payload: &[u8]) -> Result<Self, Error> {
+        let malformed = |problem: &str| Error::Refused(format!("failed to unmarshal claims: {problem}"));
         let all: Map<String, Value> =
             quorate_json::from_slice(payload).map_err(|_| malformed("they are not a JSON object"))?;
         if let Some(name) = ["iss", "sub"].iter().find(|name| all.get(**name).is_some_and(is_not_text)) {
@@ -51,9 +52,9 @@ impl Claims {
     }
 
     /// Checks a token whose keys are configured, directly or as a key set.
-    pub(crate) fn check(&self, settings: &JwtSettings, now_s: i64) -> Result<(), String> {
+    pub(crate) fn check(&self, settings: &JwtSettings, now_s: i64) -> Result<(), Error> {
         if (self.issued_s, self.starts_s, self.expires_s) == (0, 0, 0) {
-            return Err("no issue time, notbefore, or expiration time encoded in token".to_owned());
+            return Err("no issue time, notbefore, or expiration time encoded in token".into());
         }
         self.check_issuer(settings)?;
         let (starts_s, expires_s) = self.life(settings);
@@ -74,8 +75,8 @@ impl Claims {
     }
 
     /// Checks the ID token of a discovered issuer. It must say when it expires, and there is no leeway for that.
-    pub(crate) fn check_id_token(&self, settings: &JwtSettings, issuer: &str, now_s: i64) -> Result<(), String> {
-        let refused = |problem: String| Err(format!("error validating signature: oidc: {problem}"));
+    pub(crate) fn check_id_token(&self, settings: &JwtSettings, issuer: &str, now_s: i64) -> Result<(), Error> {
+        let refused = |problem: String| Err(format!("error validating signature: oidc: {problem}").into());
         let named = self.text("iss");
         // Google documents that its tokens may leave out the scheme.
         if named != issuer && (issuer, named) != ("https://accounts.google.com", "accounts.google.com") {
@@ -107,14 +108,14 @@ impl Claims {
         (starts_s, expires_s)
     }
 
-    fn check_issuer(&self, settings: &JwtSettings) -> Result<(), String> {
+    fn check_issuer(&self, settings: &JwtSettings) -> Result<(), Error> {
         if settings.issuer.is_empty() || settings.issuer == self.text("iss") {
             return Ok(());
         }
         Err(invalid("square/go-jose/jwt: validation failed, invalid issuer claim (iss)"))
     }
 
-    fn check_audience(&self, settings: &JwtSettings) -> Result<(), String> {
+    fn check_audience(&self, settings: &JwtSettings) -> Result<(), Error> {
         if settings.audiences.is_empty() || settings.audiences.iter().any(|bound| self.audiences.contains(bound)) {
             return Ok(());
         }
@@ -122,7 +123,7 @@ impl Claims {
     }
 
     /// The mapped claims.
-    pub(crate) fn identity(&self, settings: &JwtSettings) -> Result<Identity, String> {
+    pub(crate) fn identity(&self, settings: &JwtSettings) -> Result<Identity, Error> {
         let mut values = BTreeMap::new();
         let mut lists = BTreeMap::new();
         let present = |(claim, name)| Some((claim, name, self.find(String::as_str(claim)).filter(|it| !it.is_null())?));
@@ -153,8 +154,8 @@ fn leeway_s(leeway_ns: i64, default_s: i64) -> i64 {
     if leeway_ns == 0 { default_s } else { leeway_ns.max(0) / NS_PER_S }
 }
 
-fn invalid(problem: &str) -> String {
-    format!("error validating claims: {problem}")
+fn invalid(problem: &str) -> Error {
+    Error::Refused(format!("error validating claims: {problem}"))
 }
 
 /// A claim as a list. A single value is a list of one.

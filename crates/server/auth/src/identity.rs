@@ -6,6 +6,7 @@ use quorate_base::spelling::did_you_mean;
 use quorate_filter::{Budget, Filter, JWT_IDENTITY, SERVICE_ACCOUNT_IDENTITY, Schema};
 use serde_json::{Value, json};
 
+use crate::error::Error;
 use crate::settings::JwtSettings;
 
 /// How many steps one selector may take: a few tens of milliseconds.
@@ -47,15 +48,15 @@ impl Identity {
     ///
     /// In Consul, a token without an email address passes `value.email matches "@example.com$"`, and one without groups
     /// passes `guest not in list.groups`. Here no comparison with a missing claim helps.
-    pub fn matches(&self, selector: &str) -> Result<bool, String> {
+    pub fn matches(&self, selector: &str) -> Result<bool, Error> {
         let filter = Filter::parse_for_access(selector, self.schema).map_err(|error| error.reason().to_owned())?;
         if let Some((group, name)) =
             filter.keys().iter().find(|(group, name)| self.completed[group].get(name).is_none())
         {
-            return Err(self.not_mapped(&format!("{group}.{name}")));
+            return Err(self.not_mapped(&format!("{group}.{name}")).into());
         }
         let holds = filter.matches_for_certain(&self.fields, &mut Budget::of(SELECTOR_STEPS_MAX));
-        holds.map_err(|_| format!("the selector takes more than {SELECTOR_STEPS_MAX} steps"))
+        holds.map_err(|_| format!("the selector takes more than {SELECTOR_STEPS_MAX} steps").into())
     }
 
     /// A field that is a single value, such as `value.team`. A mapped claim that the token lacks is empty.

@@ -6,6 +6,7 @@ use quorate_base::Host;
 use tokio::sync::Semaphore;
 
 use crate::claims::Claims;
+use crate::error::Error;
 use crate::key::Key;
 use crate::provider::{Location, Provider};
 use crate::settings::JwtSettings;
@@ -34,9 +35,9 @@ impl Verifier {
     }
 
     /// The claims of a token that is signed by one of the keys, valid now, and meant for us.
-    pub(crate) async fn verify(&self, text: &str) -> Result<Claims, String> {
+    pub(crate) async fn verify(&self, text: &str) -> Result<Claims, Error> {
         if text.is_empty() {
-            return Err("missing jwt".to_owned());
+            return Err("missing jwt".into());
         }
         let (malformed, unsigned) = self.introductions();
         let token = Arc::new(Token::parse(text).map_err(|problem| format!("{malformed}{problem}"))?);
@@ -70,25 +71,25 @@ impl Verifier {
         }
     }
 
-    fn check_algorithm(&self, algorithm: &str) -> Result<(), String> {
+    fn check_algorithm(&self, algorithm: &str) -> Result<(), Error> {
         let mut allowed: Vec<&str> = self.settings.algorithms.iter().map(String::as_str).collect();
         if allowed.is_empty() && matches!(self.location(), Some(Location::Issuer(_))) {
             allowed.push("RS256");
         }
         if !allowed.is_empty() && !allowed.contains(&algorithm) {
             let both = format!("expected [\"{}\"] got {algorithm:?}", allowed.join("\" \""));
-            return Err(format!("oidc: id token signed with unsupported algorithm, {both}"));
+            return Err(format!("oidc: id token signed with unsupported algorithm, {both}").into());
         }
         match algorithm {
-            "ES512" => Err("ES512 is not supported; sign with ES256, ES384, EdDSA or RSA".to_owned()),
+            "ES512" => Err("ES512 is not supported; sign with ES256, ES384, EdDSA or RSA".into()),
             _ => Ok(()),
         }
     }
 
-    async fn check_signature(&self, token: &Arc<Token>) -> Result<(), String> {
+    async fn check_signature(&self, token: &Arc<Token>) -> Result<(), Error> {
         let provider = match &self.keys {
             Keys::Given(keys) if self.is_signed(token, keys).await => return Ok(()),
-            Keys::Given(_) => return Err("no known key successfully validated the token signature".to_owned()),
+            Keys::Given(_) => return Err("no known key successfully validated the token signature".into()),
             Keys::Published(provider) => provider,
         };
         let seen = provider.current().await;
@@ -99,7 +100,7 @@ impl Verifier {
         if !Arc::ptr_eq(&seen.keys, &newer.keys) && self.is_signed(token, &newer.keys).await {
             return Ok(());
         }
-        Err(newer.failure.clone().unwrap_or_else(|| "failed to verify id token signature".to_owned()))
+        Err(newer.failure.clone().unwrap_or_else(|| "failed to verify id token signature".into()))
     }
 
     /// Tries the keys on a different thread, so that a flood of tokens delays no heartbeat.

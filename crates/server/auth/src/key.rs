@@ -9,6 +9,7 @@ use x509_parser::oid_registry::{OID_EC_P256, OID_KEY_TYPE_EC_PUBLIC_KEY, OID_NIS
 use x509_parser::prelude::{FromDer as _, SubjectPublicKeyInfo, X509Certificate};
 use x509_parser::public_key::PublicKey;
 
+use crate::error::Error;
 use crate::token::{Token, decode};
 
 /// The algorithms that settings can name.
@@ -41,7 +42,7 @@ enum Material {
 
 impl Key {
     /// Reads the first block of a PEM text: a public key, or a certificate of which only the key counts.
-    pub(crate) fn from_pem(text: &str) -> Result<Self, String> {
+    pub(crate) fn from_pem(text: &str) -> Result<Self, Error> {
         let (_, block) = x509_parser::pem::parse_x509_pem(text.trim().as_bytes()).map_err(|_| no_key())?;
         let material = match SubjectPublicKeyInfo::from_der(&block.contents) {
             Ok((_, info)) => Material::of(&info)?,
@@ -51,14 +52,14 @@ impl Key {
     }
 
     /// Reads a key set. Keys that can't verify signatures here are left out, as RFC 7517 asks.
-    pub(crate) fn from_set(json: &[u8]) -> Result<Vec<Self>, String> {
+    pub(crate) fn from_set(json: &[u8]) -> Result<Vec<Self>, Error> {
         #[derive(Deserialize)]
         struct Set {
             keys: Vec<Value>,
         }
         let set: Set = quorate_json::from_slice(json).map_err(|_| "it is not a JSON Web Key Set")?;
         if set.keys.len() > KEYS_MAX {
-            return Err(format!("there are {} keys, and the limit is {KEYS_MAX}", set.keys.len()));
+            return Err(format!("there are {} keys, and the limit is {KEYS_MAX}", set.keys.len()).into());
         }
         Ok(set.keys.iter().filter_map(Self::from_jwk).collect())
     }
@@ -99,7 +100,7 @@ impl Key {
 }
 
 impl Material {
-    fn of(info: &SubjectPublicKeyInfo<'_>) -> Result<Self, String> {
+    fn of(info: &SubjectPublicKeyInfo<'_>) -> Result<Self, Error> {
         let kind = &info.algorithm.algorithm;
         let bytes = info.subject_public_key.data.to_vec();
         if *kind == OID_SIG_ED25519 {
@@ -109,21 +110,21 @@ impl Material {
             return match info.algorithm.parameters.as_ref().and_then(|curve| curve.as_oid().ok()) {
                 Some(curve) if curve == OID_EC_P256 => Ok(Self::P256(bytes)),
                 Some(curve) if curve == OID_NIST_EC_P384 => Ok(Self::P384(bytes)),
-                _ => Err("the curve of this key is not supported; use P-256 or P-384".to_owned()),
+                _ => Err("the curve of this key is not supported; use P-256 or P-384".into()),
             };
         }
         match info.parsed() {
             Ok(PublicKey::RSA(key)) => Self::rsa(key.modulus, key.exponent),
-            _ => Err(no_key()),
+            _ => Err(no_key().into()),
         }
     }
 
-    fn rsa(modulus: &[u8], exponent: &[u8]) -> Result<Self, String> {
+    fn rsa(modulus: &[u8], exponent: &[u8]) -> Result<Self, Error> {
         let trimmed = |number: &[u8]| number.iter().copied().skip_while(|&byte| byte == 0).collect::<Vec<u8>>();
         let n = trimmed(modulus);
         let e = trimmed(exponent);
         if !MODULUS_BYTES.contains(&n.len()) {
-            return Err(format!("RSA keys of {} bits are not supported; use 2048 to 8192 bits", n.len() * 8));
+            return Err(format!("RSA keys of {} bits are not supported; use 2048 to 8192 bits", n.len() * 8).into());
         }
         Ok(Self::Rsa(RsaPublicKeyComponents { n, e }))
     }

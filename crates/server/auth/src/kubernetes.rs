@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use crate::error::Error;
 use crate::identity::Identity;
 use crate::remote::{Call, Remote};
 use crate::settings::KubernetesSettings;
@@ -19,7 +20,7 @@ pub(crate) struct Kubernetes {
 
 impl Kubernetes {
     /// The service account that a token belongs to.
-    pub(crate) async fn verify(&self, token: &str) -> Result<Identity, String> {
+    pub(crate) async fn verify(&self, token: &str) -> Result<Identity, Error> {
         Token::parse(token).map_err(|problem| format!("failed to parse and validate JWT: {problem}"))?;
         let review =
             json!({ "kind": "TokenReview", "apiVersion": "authentication.k8s.io/v1", "spec": { "token": token } });
@@ -32,16 +33,16 @@ impl Kubernetes {
         Ok(Identity::of_service_account(namespace, name, status["user"]["uid"].as_str().unwrap_or_default()))
     }
 
-    async fn ask(&self, path: &str, body: Option<Value>) -> Result<Value, String> {
+    async fn ask(&self, path: &str, body: Option<Value>) -> Result<Value, Error> {
         let url = format!("{}{path}", self.settings.api.url);
         let authorization = Some(format!("Bearer {}", self.settings.reviewer));
         let body = body.map(|body| ("application/json", body.to_string()));
         let answer = self.remote.call(Call { url: &url, authorization, body }).await?;
         match (answer.status(), quorate_json::from_slice::<Value>(answer.body())) {
             (status, Ok(object)) if status.is_success() => Ok(object),
-            (status, Err(_)) if status.is_success() => Err(format!("{url}: the answer is not JSON")),
+            (status, Err(_)) if status.is_success() => Err(format!("{url}: the answer is not JSON").into()),
             (_, Ok(object)) if object["kind"] == "Status" => Err(object["message"].as_str().unwrap_or_default().into()),
-            (status, _) => Err(format!("{url}: {status}")),
+            (status, _) => Err(format!("{url}: {status}").into()),
         }
     }
 }

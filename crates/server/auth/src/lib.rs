@@ -16,6 +16,7 @@
 mod assertion;
 mod binding;
 mod claims;
+mod error;
 mod identity;
 mod jwt;
 mod key;
@@ -33,8 +34,9 @@ mod url;
 mod web;
 
 pub use binding::{bind, check_rule};
+pub use error::Error;
 pub use identity::Identity;
-pub use method::{Error, Method};
+pub use method::Method;
 pub use methods::Methods;
 pub use oidc::{Meta, Started};
 pub use template::{fill_in, interpolate};

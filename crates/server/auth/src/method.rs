@@ -6,6 +6,7 @@ use std::sync::Arc;
 use quorate_base::Host;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use crate::error::Error;
 use crate::identity::Identity;
 use crate::jwt::{Keys, Verifier};
 use crate::kubernetes::Kubernetes;
@@ -21,23 +22,6 @@ pub(crate) const KINDS: [&str; 3] = ["jwt", "kubernetes", "oidc"];
 /// How many logins with one auth method may be in progress: enough for a large deployment that starts all at once.
 /// Each method has its own limit, so a slow provider holds up no other.
 const LOGINS_MAX: usize = 512;
-
-/// Why settings or a credential were not accepted.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Error {
-    /// They are invalid, or the provider could not confirm them. The text is for the client.
-    #[error("{0}")]
-    Refused(String),
-    /// Too many logins are in progress.
-    #[error("{limit} logins with this auth method are already in progress, which is the limit; try again later")]
-    Busy { limit: usize },
-}
-
-impl From<String> for Error {
-    fn from(problem: String) -> Self {
-        Self::Refused(problem)
-    }
-}
 
 /// An auth method. Keep it for as long as its settings stay the same: it caches keys, and remembers OIDC logins.
 pub struct Method {
@@ -85,7 +69,7 @@ impl Method {
     /// Checks that the key set or the discovery document can be fetched, if the settings name one.
     pub async fn check(&self) -> Result<(), Error> {
         match self.verifier().map(|verifier| &verifier.keys) {
-            Some(Keys::Published(provider)) => Ok(provider.check().await?),
+            Some(Keys::Published(provider)) => provider.check().await,
             _ => Ok(()),
         }
     }
@@ -111,13 +95,13 @@ impl Method {
     /// Starts an OIDC login, and returns the URL for the browser.
     pub async fn start_oidc(&self, started: Started<'_>) -> Result<String, Error> {
         let _login = self.admit()?;
-        Ok(self.oidc()?.start(started).await?)
+        self.oidc()?.start(started).await
     }
 
     /// Finishes an OIDC login with what the browser brought back. Also returns the metadata that it was started with.
     pub async fn finish_oidc(&self, state: &str, code: &str, client_nonce: &str) -> Result<(Identity, Meta), Error> {
         let _login = self.admit()?;
-        Ok(self.oidc()?.finish(state, code, client_nonce).await?)
+        self.oidc()?.finish(state, code, client_nonce).await
     }
 
     fn admit(&self) -> Result<SemaphorePermit<'_>, Error> {
@@ -132,10 +116,10 @@ impl Method {
         }
     }
 
-    fn oidc(&self) -> Result<&Oidc, String> {
+    fn oidc(&self) -> Result<&Oidc, Error> {
         match &self.kind {
             Kind::Oidc(oidc) => Ok(oidc),
-            _ => Err("the auth method is not of type \"oidc\"".to_owned()),
+            _ => Err("the auth method is not of type \"oidc\"".into()),
         }
     }
 }

@@ -19,6 +19,7 @@ use tokio::time::Instant;
 
 use crate::assertion::ASSERTION_TYPE;
 use crate::claims::Claims;
+use crate::error::Error;
 use crate::identity::Identity;
 use crate::jwt::Verifier;
 use crate::pkce::CodeVerifier;
@@ -81,13 +82,13 @@ impl Oidc {
     }
 
     /// Starts an attempt, and returns the URL for the browser.
-    pub(crate) async fn start(&self, started: Started<'_>) -> Result<String, String> {
+    pub(crate) async fn start(&self, started: Started<'_>) -> Result<String, Error> {
         let Started { redirect_uri, client_nonce, meta } = started;
         if redirect_uri.is_empty() {
-            return Err("missing redirect_uri".to_owned());
+            return Err("missing redirect_uri".into());
         }
         if !self.client.redirects.iter().any(|allowed| is_same_redirect(redirect_uri, allowed)) {
-            return Err(format!("unauthorized redirect_uri: {redirect_uri}"));
+            return Err(format!("unauthorized redirect_uri: {redirect_uri}").into());
         }
         let endpoint = self.discovery().await?.authorization_endpoint;
         let state = self.random_text();
@@ -111,8 +112,8 @@ impl Oidc {
     }
 
     /// Finishes an attempt.
-    pub(crate) async fn finish(&self, state: &str, code: &str, client_nonce: &str) -> Result<(Identity, Meta), String> {
-        let failed = |problem: &str| format!("Provider login failed: {problem}");
+    pub(crate) async fn finish(&self, state: &str, code: &str, client_nonce: &str) -> Result<(Identity, Meta), Error> {
+        let failed = |problem: &str| Error::Refused(format!("Provider login failed: {problem}"));
         if code.is_empty() {
             return Err(failed("OAuth code parameter not provided"));
         }
@@ -173,18 +174,18 @@ impl Oidc {
         form(&fields)
     }
 
-    async fn discovery(&self) -> Result<Discovery, String> {
+    async fn discovery(&self) -> Result<Discovery, Error> {
         let mut published = self.provider.current().await;
         if published.discovery.is_none() {
             published = self.provider.newer_than(&published).await;
         }
-        let failure = published.failure.as_deref().unwrap_or_default();
-        published.discovery.clone().ok_or_else(|| format!("error creating provider: {failure}"))
+        let failure = published.failure.as_ref().map(Error::to_string).unwrap_or_default();
+        published.discovery.clone().ok_or_else(|| format!("error creating provider: {failure}").into())
     }
 
     /// Posts a form with our credential. Providers want a secret either in a header or in the form (RFC 6749, section
     /// 2.3.1), and what they publish about that is unreliable. So both are tried.
-    async fn post_as_client(&self, url: &str, fields: &[(&str, &str)]) -> Result<Response<Bytes>, String> {
+    async fn post_as_client(&self, url: &str, fields: &[(&str, &str)]) -> Result<Response<Bytes>, Error> {
         let OidcClient { id, secret, signer, .. } = &self.client;
         let post = |authorization, credential: &[(&str, &str)]| {
             let body = Some(("application/x-www-form-urlencoded", form(&[fields, credential].concat())));
@@ -205,7 +206,7 @@ impl Oidc {
     }
 
     /// Exchanges a code for tokens.
-    async fn exchange(&self, discovery: &Discovery, code: &str, attempt: &Attempt) -> Result<Tokens, String> {
+    async fn exchange(&self, discovery: &Discovery, code: &str, attempt: &Attempt) -> Result<Tokens, Error> {
         let url = &discovery.token_endpoint;
         let redirect_uri = &attempt.redirect_uri[..];
         let mut fields = vec![("code", code), ("grant_type", "authorization_code"), ("redirect_uri", redirect_uri)];
@@ -215,19 +216,19 @@ impl Oidc {
             // Only the code of the error: its description might repeat our secret.
             let body: Value = quorate_json::from_slice(answer.body()).unwrap_or_default();
             let error = body["error"].as_str().map(|error| format!(" ({error})")).unwrap_or_default();
-            return Err(format!("oauth2: cannot fetch token: {}{error}", answer.status()));
+            return Err(format!("oauth2: cannot fetch token: {}{error}", answer.status()).into());
         }
-        quorate_json::from_slice(answer.body()).map_err(|_| format!("{url}: the answer is malformed"))
+        quorate_json::from_slice(answer.body()).map_err(|_| format!("{url}: the answer is malformed").into())
     }
 
-    async fn identity(&self, discovery: &Discovery, tokens: Tokens, nonce: &str) -> Result<Identity, String> {
+    async fn identity(&self, discovery: &Discovery, tokens: Tokens, nonce: &str) -> Result<Identity, Error> {
         let mut claims = self.verifier.verify(&tokens.id_token.ok_or("No id_token found in response.")?).await?;
         if !claims.audiences.contains(&self.client.id) {
             let both = format!("expected audience {:?} got {:?}", self.client.id, claims.audiences);
-            return Err(format!("error validating signature: oidc: {both}"));
+            return Err(format!("error validating signature: oidc: {both}").into());
         }
         if claims.all.remove("nonce").is_none_or(|claimed| claimed != nonce) {
-            return Err("Invalid ID token nonce.".to_owned());
+            return Err("Invalid ID token nonce.".into());
         }
         if let (Some(url), Some(access_token)) = (&discovery.userinfo_endpoint, &tokens.access_token) {
             match self.user_info(url, access_token, &claims).await {
@@ -243,16 +244,16 @@ impl Oidc {
     }
 
     /// More claims about the same user. Many providers list groups only here.
-    async fn user_info(&self, url: &str, access_token: &str, claims: &Claims) -> Result<Map<String, Value>, String> {
+    async fn user_info(&self, url: &str, access_token: &str, claims: &Claims) -> Result<Map<String, Value>, Error> {
         let authorization = Some(format!("Bearer {access_token}"));
         let answer = self.provider.remote.call(Call { url, authorization, body: None }).await?;
         if !answer.status().is_success() {
-            return Err(format!("{url}: {}", answer.status()));
+            return Err(format!("{url}: {}", answer.status()).into());
         }
         let more: Map<String, Value> =
             quorate_json::from_slice(answer.body()).map_err(|_| format!("{url}: the answer is not a JSON object"))?;
         if more.get("sub").is_some_and(|subject| subject != claims.text("sub")) {
-            return Err(format!("{url}: the answer is about a different user"));
+            return Err(format!("{url}: the answer is about a different user").into());
         }
         Ok(more)
     }

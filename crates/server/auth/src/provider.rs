@@ -11,6 +11,7 @@ use quorate_base::panics::OrAbort as _;
 use serde::Deserialize;
 use tokio::time::Instant;
 
+use crate::error::Error;
 use crate::key::Key;
 use crate::remote::Remote;
 
@@ -47,7 +48,7 @@ pub(crate) struct Published {
     /// `None` without discovery, and before the first success.
     pub(crate) discovery: Option<Discovery>,
     /// Why the last fetch failed, if it did.
-    pub(crate) failure: Option<String>,
+    pub(crate) failure: Option<Error>,
     /// When the last fetch ended.
     fetched: Option<Instant>,
 }
@@ -68,14 +69,14 @@ impl Provider {
     }
 
     /// Checks that the provider answers at its location.
-    pub(crate) async fn check(&self) -> Result<(), String> {
+    pub(crate) async fn check(&self) -> Result<(), Error> {
         match &self.location {
             Location::Set(url) => {
-                self.keys(url).await.map(drop).map_err(|problem| format!("error checking JWKSURL: {problem}"))
+                self.keys(url).await.map(drop).map_err(|problem| format!("error checking JWKSURL: {problem}").into())
             }
             Location::Issuer(url) => {
                 let discovery = self.discover(url).await;
-                discovery.map(drop).map_err(|problem| format!("error checking OIDCDiscoveryURL: {problem}"))
+                discovery.map(drop).map_err(|problem| format!("error checking OIDCDiscoveryURL: {problem}").into())
             }
         }
     }
@@ -121,7 +122,7 @@ impl Provider {
         *self.published.lock().or_abort() = published;
     }
 
-    async fn fetch(&self) -> Result<Published, String> {
+    async fn fetch(&self) -> Result<Published, Error> {
         let (url, discovery) = match &self.location {
             Location::Set(url) => (url.clone(), None),
             Location::Issuer(url) => {
@@ -132,19 +133,19 @@ impl Provider {
         Ok(Published { keys: self.keys(&url).await?.into(), discovery, ..Published::default() })
     }
 
-    async fn keys(&self, url: &str) -> Result<Vec<Key>, String> {
+    async fn keys(&self, url: &str) -> Result<Vec<Key>, Error> {
         let set = self.remote.document(url).await;
         let set = set.map_err(|problem| format!("fetching keys oidc: get keys failed {problem}"))?;
-        Key::from_set(&set).map_err(|problem| format!("fetching keys oidc: failed to decode keys: {problem}"))
+        Key::from_set(&set).map_err(|problem| format!("fetching keys oidc: failed to decode keys: {problem}").into())
     }
 
-    async fn discover(&self, issuer: &str) -> Result<Discovery, String> {
+    async fn discover(&self, issuer: &str) -> Result<Discovery, Error> {
         let url = format!("{}/.well-known/openid-configuration", issuer.strip_suffix('/').unwrap_or(issuer));
         let discovery: Discovery = quorate_json::from_slice(&self.remote.document(&url).await?)
             .map_err(|_| "oidc: failed to decode provider discovery object")?;
         if discovery.issuer != issuer {
             let both = format!("expected {issuer:?} got {:?}", discovery.issuer);
-            return Err(format!("oidc: issuer did not match the issuer returned by provider, {both}"));
+            return Err(format!("oidc: issuer did not match the issuer returned by provider, {both}").into());
         }
         Ok(discovery)
     }

@@ -10,6 +10,7 @@ use quorate_api::client::Authorities;
 use quorate_base::Host;
 use tokio::sync::Semaphore;
 
+use crate::error::Error;
 use crate::url::redirected;
 use crate::web::Web;
 
@@ -47,12 +48,12 @@ impl Remote {
     }
 
     /// Sends a request. Redirects are not followed, so a credential goes nowhere else.
-    pub(crate) async fn call(&self, call: Call<'_>) -> Result<Response<Bytes>, String> {
+    pub(crate) async fn call(&self, call: Call<'_>) -> Result<Response<Bytes>, Error> {
         let url = call.url;
-        self.send(call).await.map_err(|error| error.replace(url, &without_credentials(url)))
+        self.send(call).await.map_err(|error| error.to_string().replace(url, &without_credentials(url)).into())
     }
 
-    async fn send(&self, call: Call<'_>) -> Result<Response<Bytes>, String> {
+    async fn send(&self, call: Call<'_>) -> Result<Response<Bytes>, Error> {
         let url = call.url;
         let mut request = Request::get(url).header(ACCEPT, MEDIA_TYPES).header(USER_AGENT, "Quorate");
         if let Some(authorization) = call.authorization {
@@ -71,7 +72,7 @@ impl Remote {
     }
 
     /// Reads a public document. Errors leave out the body: anybody may see them, and the server may be internal.
-    pub(crate) async fn document(&self, url: &str) -> Result<Bytes, String> {
+    pub(crate) async fn document(&self, url: &str) -> Result<Bytes, Error> {
         let mut url = url.to_owned();
         for _ in 0..=REDIRECTS_MAX {
             let answer = self.call(Call { url: &url, ..Call::default() }).await?;
@@ -83,7 +84,7 @@ impl Remote {
             let next = location.and_then(|location| redirected(&url, location.to_str().ok()?));
             url = next.ok_or_else(|| format!("{}: {status}", without_credentials(&url)))?;
         }
-        Err(format!("{}: stopped after {REDIRECTS_MAX} redirects", without_credentials(&url)))
+        Err(format!("{}: stopped after {REDIRECTS_MAX} redirects", without_credentials(&url)).into())
     }
 }
 

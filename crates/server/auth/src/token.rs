@@ -5,6 +5,8 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use crate::error::Error;
+
 /// The longest JWT. The largest in practice, with some 200 groups, take a third of this.
 pub const JWT_BYTES_MAX: usize = 32 * 1024;
 
@@ -29,13 +31,13 @@ struct Header {
 
 impl Token {
     /// Parses a JWT. White space is ignored, since tokens are often read from files.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, Error> {
         if text.len() > JWT_BYTES_MAX {
-            return Err(format!("the JWT has {} bytes, and the limit is {JWT_BYTES_MAX}", text.len()));
+            return Err(format!("the JWT has {} bytes, and the limit is {JWT_BYTES_MAX}", text.len()).into());
         }
         let text: String = text.split_whitespace().collect();
         let [header, payload, signature] = text.splitn(4, '.').collect::<Vec<_>>()[..] else {
-            return Err("square/go-jose: compact JWS format must have three parts".to_owned());
+            return Err("square/go-jose: compact JWS format must have three parts".into());
         };
         let signed = format!("{header}.{payload}");
         let header = decode(header)?;
@@ -43,7 +45,7 @@ impl Token {
         let signature = decode(signature)?;
         let header: Header = quorate_json::from_slice(&header).map_err(|_| "the header of the JWT is malformed")?;
         if header.crit.is_some() {
-            return Err("the JWT needs extensions (crit), and none are supported".to_owned());
+            return Err("the JWT needs extensions (crit), and none are supported".into());
         }
         let algorithm = header.alg.unwrap_or_default();
         let key_id = header.kid.unwrap_or_default();
@@ -52,7 +54,7 @@ impl Token {
 }
 
 /// Decodes base64url. Some providers pad it, although they shouldn't.
-pub(crate) fn decode(text: &str) -> Result<Vec<u8>, String> {
+pub(crate) fn decode(text: &str) -> Result<Vec<u8>, Error> {
     const LENIENT: GeneralPurpose = GeneralPurpose::new(
         &base64::alphabet::URL_SAFE,
         GeneralPurposeConfig::new()
@@ -64,6 +66,6 @@ pub(crate) fn decode(text: &str) -> Result<Vec<u8>, String> {
             base64::DecodeError::InvalidByte(offset, _) => offset,
             _ => text.len().saturating_sub(1),
         };
-        format!("illegal base64 data at input byte {offset}")
+        format!("illegal base64 data at input byte {offset}").into()
     })
 }

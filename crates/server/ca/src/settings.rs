@@ -66,7 +66,7 @@ impl Settings {
         if config.provider != BUILT_IN {
             return Err(Error::Provider(config.provider.chars().take(64).collect()));
         }
-        Given::read(&config.settings.exposed).and_then(|given| given.settings()).map_err(Error::Settings)
+        Given::read(&config.settings.exposed).and_then(|given| given.settings())
     }
 
     /// Checks that the operator's key and certificate, if there are any, can be read and belong together.
@@ -89,14 +89,20 @@ impl Settings {
         (&self.own_key, &self.own_root, self.key_kind) == (&other.own_key, &other.own_root, other.key_kind)
     }
 
-    fn check_ttls(&self) -> Result<(), String> {
+    fn check_ttls(&self) -> Result<(), Error> {
         let [leaf, intermediate, root] = [self.leaf_ttl_ms, self.intermediate_ttl_ms, self.root_ttl_ms];
         if !(HOUR_MS..=YEAR_MS).contains(&leaf) {
-            Err("LeafCertTTL must be between 1h and 8760h".to_owned())
+            Err(Error::Settings("LeafCertTTL must be between 1h and 8760h".to_owned()))
         } else if intermediate < 3 * leaf {
-            Err(format!("IntermediateCertTTL must be at least 3 * LeafCertTTL ({})", GoDuration::from_ms(3 * leaf)))
+            Err(Error::Settings(format!(
+                "IntermediateCertTTL must be at least 3 * LeafCertTTL ({})",
+                GoDuration::from_ms(3 * leaf)
+            )))
         } else if root < intermediate {
-            Err(format!("RootCertTTL must be at least IntermediateCertTTL ({})", GoDuration::from_ms(intermediate)))
+            Err(Error::Settings(format!(
+                "RootCertTTL must be at least IntermediateCertTTL ({})",
+                GoDuration::from_ms(intermediate)
+            )))
         } else {
             Ok(())
         }
@@ -146,18 +152,18 @@ fn api_name(name: &str) -> Option<&'static str> {
 struct Given(Map<String, Value>);
 
 impl Given {
-    fn read(json: &str) -> Result<Self, String> {
+    fn read(json: &str) -> Result<Self, Error> {
         if json.len() > BYTES_MAX {
-            return Err(format!("Config has {} bytes, and the limit is {BYTES_MAX}", json.len()));
+            return Err(Error::Settings(format!("Config has {} bytes, and the limit is {BYTES_MAX}", json.len())));
         }
         match quorate_json::value(json) {
             Ok(Value::Object(given)) => Ok(Self(given)),
             Ok(Value::Null) => Ok(Self(Map::new())),
-            _ => Err("Config must be an object".to_owned()),
+            _ => Err(Error::Settings("Config must be an object".to_owned())),
         }
     }
 
-    fn settings(&self) -> Result<Settings, String> {
+    fn settings(&self) -> Result<Settings, Error> {
         let settings = Settings {
             leaf_ttl_ms: self.ttl_ms(LEAF_TTL)?,
             intermediate_ttl_ms: self.ttl_ms(INTERMEDIATE_TTL)?,
@@ -170,10 +176,10 @@ impl Given {
             cluster_id: self.text("cluster_id")?.map(str::to_owned),
         };
         if settings.own_root.is_some() && settings.own_key.is_none() {
-            return Err("must provide a private key when providing a root cert".to_owned());
+            return Err(Error::Settings("must provide a private key when providing a root cert".to_owned()));
         }
         if settings.cluster_id.as_ref().is_some_and(|id| id.parse::<uuid::fmt::Hyphenated>().is_err()) {
-            return Err("cluster_id must be a UUID".to_owned());
+            return Err(Error::Settings("cluster_id must be a UUID".to_owned()));
         }
         if !self.get("SkipValidate").is_some_and(|skips| *skips == true || *skips == "true") {
             settings.check_ttls()?;
@@ -181,15 +187,15 @@ impl Given {
         Ok(settings)
     }
 
-    fn key_kind(&self) -> Result<KeyKind, String> {
+    fn key_kind(&self) -> Result<KeyKind, Error> {
         match (self.text("PrivateKeyType")?.unwrap_or("ec"), self.number("PrivateKeyBits", 256.0)? as u32) {
             ("ec", 256) => Ok(KeyKind::P256),
             ("ec", 384) => Ok(KeyKind::P384),
             ("ec", 521) => Ok(KeyKind::P521),
-            ("ec", _) => Err("EC key length must be one of (256, 384, 521) bits".to_owned()),
+            ("ec", _) => Err(Error::Settings("EC key length must be one of (256, 384, 521) bits".to_owned())),
             ("rsa", bits @ (2_048 | 4_096)) => Ok(KeyKind::Rsa(bits)),
-            ("rsa", _) => Err("RSA key length must be 2048 or 4096 bits".to_owned()),
-            _ => Err("private key type must be either 'ec' or 'rsa'".to_owned()),
+            ("rsa", _) => Err(Error::Settings("RSA key length must be 2048 or 4096 bits".to_owned())),
+            _ => Err(Error::Settings("private key type must be either 'ec' or 'rsa'".to_owned())),
         }
     }
 
@@ -198,18 +204,20 @@ impl Given {
         self.0.get(name).or_else(in_any_case).filter(|value| !value.is_null() && **value != "")
     }
 
-    fn text(&self, name: &str) -> Result<Option<&str>, String> {
-        self.get(name).map(|value| value.as_str().ok_or_else(|| format!("{name} must be a string"))).transpose()
+    fn text(&self, name: &str) -> Result<Option<&str>, Error> {
+        self.get(name)
+            .map(|value| value.as_str().ok_or_else(|| Error::Settings(format!("{name} must be a string"))))
+            .transpose()
     }
 
-    fn number(&self, name: &str, default: f64) -> Result<f64, String> {
+    fn number(&self, name: &str, default: f64) -> Result<f64, Error> {
         let Some(value) = self.get(name) else { return Ok(default) };
         let number = value.as_f64().or_else(|| value.as_str()?.parse().ok());
-        number.filter(|number| number.is_finite()).ok_or_else(|| format!("{name} must be a number"))
+        number.filter(|number| number.is_finite()).ok_or_else(|| Error::Settings(format!("{name} must be a number")))
     }
 
     /// Go's clients send nanoseconds.
-    fn ttl_ms(&self, (name, default): (&str, &str)) -> Result<u64, String> {
+    fn ttl_ms(&self, (name, default): (&str, &str)) -> Result<u64, Error> {
         let ttl = match self.get(name) {
             None => GoDuration::parse(default).ok(),
             Some(Value::String(text)) => GoDuration::parse(text).ok(),
@@ -217,8 +225,8 @@ impl Given {
         };
         match ttl.map(GoDuration::as_ms) {
             Some(ms @ TTL_MS_MIN..) => Ok(ms),
-            Some(_) => Err(format!("{name} is too short; use a duration such as {default:?}")),
-            None => Err(format!("{name} must be a duration, such as {default:?}")),
+            Some(_) => Err(Error::Settings(format!("{name} is too short; use a duration such as {default:?}"))),
+            None => Err(Error::Settings(format!("{name} must be a duration, such as {default:?}"))),
         }
     }
 }

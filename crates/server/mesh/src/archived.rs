@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use crate::context::ensure;
 use crate::decode::scalar;
 use crate::entry::Entry;
+use crate::error::InvalidEntry;
 use crate::kinds::Kind;
 use crate::shape::{Field, Shape, Shown};
 use crate::tree::{self, DEFAULT, Tree, is_zero, number};
@@ -26,7 +27,7 @@ const NS_PER_SECOND: i64 = 1_000_000_000;
 const EPOCH_SECONDS: i64 = 62_135_596_800;
 
 /// Reads an entry; `None` if it is in a different namespace, or of a kind that clients can't write.
-pub fn read(bytes: &[u8]) -> Result<Option<ConfigEntry>, String> {
+pub fn read(bytes: &[u8]) -> Result<Option<ConfigEntry>, InvalidEntry> {
     Reader::default().read(bytes)
 }
 
@@ -42,13 +43,13 @@ pub struct Reader {
 
 impl Reader {
     /// Reads the next entry, like [`read`].
-    pub fn read(&mut self, bytes: &[u8]) -> Result<Option<ConfigEntry>, String> {
+    pub fn read(&mut self, bytes: &[u8]) -> Result<Option<ConfigEntry>, InvalidEntry> {
         let (word, rest) = first(bytes)?;
         self.read_packed(&word.text(), field(&first(rest)?.0, "Entry"))
     }
 
     /// Reads an entry of this kind that is not wrapped in a request.
-    pub fn read_packed(&mut self, kind: &str, packed: &Packed<'_>) -> Result<Option<ConfigEntry>, String> {
+    pub fn read_packed(&mut self, kind: &str, packed: &Packed<'_>) -> Result<Option<ConfigEntry>, InvalidEntry> {
         let Ok(kind) = Kind::parse(kind) else { return Ok(None) };
         let packed = match packed {
             Packed::Bytes(wrapped) => first(wrapped)?.0,
@@ -137,11 +138,11 @@ pub(crate) fn pack_tree(kind: Option<Kind>, mut tree: Value) -> Vec<u8> {
 }
 
 /// The first value, and what follows it.
-fn first(mut bytes: &[u8]) -> Result<(Packed<'_>, &[u8]), String> {
+fn first(mut bytes: &[u8]) -> Result<(Packed<'_>, &[u8]), InvalidEntry> {
     match Packed::take(&mut bytes) {
         Ok(value) => Ok((value, bytes)),
-        Err(msgpack::Malformed::Short) => Err("a config entry is cut short".to_owned()),
-        Err(error) => Err(error.to_string()),
+        Err(msgpack::Malformed::Short) => Err("a config entry is cut short".into()),
+        Err(error) => Err(error.to_string().into()),
     }
 }
 

@@ -2,6 +2,8 @@
 
 use quorate_acl::{Access, Resource};
 
+use crate::error::InvalidEntry;
+
 /// Where a request is answered, and for whom.
 pub struct Context<'a> {
     /// The server's datacenter.
@@ -46,6 +48,12 @@ impl Context<'_> {
     }
 }
 
+impl From<InvalidEntry> for Error {
+    fn from(InvalidEntry(text): InvalidEntry) -> Self {
+        Self::Invalid(text)
+    }
+}
+
 impl From<String> for Error {
     fn from(text: String) -> Self {
         Self::Invalid(text)
@@ -53,7 +61,7 @@ impl From<String> for Error {
 }
 
 /// The result of a validation. The error is for the client.
-pub(crate) type Checked = Result<(), String>;
+pub(crate) type Checked = Result<(), InvalidEntry>;
 
 /// Returns a formatted error unless the condition holds.
 macro_rules! ensure {
@@ -74,7 +82,7 @@ pub(crate) fn none_of(errors: &[String]) -> Checked {
     let listed = errors[..errors.len().min(ERRORS_MAX)].join("\n\t* ");
     match errors.len() {
         0 => Ok(()),
-        1 => Err(format!("1 error occurred:\n\t* {listed}\n\n")),
-        count => Err(format!("{count} errors occurred:\n\t* {listed}\n\n")),
+        1 => Err(format!("1 error occurred:\n\t* {listed}\n\n").into()),
+        count => Err(format!("{count} errors occurred:\n\t* {listed}\n\n").into()),
     }
 }

@@ -41,7 +41,8 @@ fn check(list: &str, rules: &[(Requests, impl PartialEq)]) -> Checked {
             if wide.covers(narrow, &mut matches) && other != decision {
                 return Err(format!(
                     "{list}[{later}] can never apply, because {list}[{first}] takes all its requests; put it first"
-                ));
+                )
+                .into());
             }
         }
     }

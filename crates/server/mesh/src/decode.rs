@@ -10,6 +10,7 @@ use quorate_base::spelling::did_you_mean;
 use serde_json::{Map, Value};
 
 use crate::context::{ERRORS_MAX, ensure, none_of};
+use crate::error::InvalidEntry;
 use crate::shape::{Field, Shape, Shown, is_spelling_of};
 use crate::tree::{is_blank, is_zero, number, percent};
 
@@ -21,7 +22,7 @@ pub(crate) const KEY_CHARS_MAX: usize = 128;
 const ENTERPRISE_FIELDS: [&str; 2] = ["Namespace", "Partition"];
 
 /// Decodes a record. Unknown keys are errors.
-pub(crate) fn decode(value: &Value, fields: &'static [Field]) -> Result<Value, String> {
+pub(crate) fn decode(value: &Value, fields: &'static [Field]) -> Result<Value, InvalidEntry> {
     let mut decoder = Decoder { unknown: Vec::new() };
     let decoded = decoder.value(value, Shape::Record(fields), "")?;
     none_of(&decoder.unknown)?;
@@ -33,10 +34,10 @@ struct Decoder {
 }
 
 impl Decoder {
-    fn value(&mut self, value: &Value, shape: Shape, path: &str) -> Result<Value, String> {
+    fn value(&mut self, value: &Value, shape: Shape, path: &str) -> Result<Value, InvalidEntry> {
         match (shape, value) {
             (Shape::Any, _) => settings(value, SETTINGS_DEPTH_MAX)
-                .ok_or_else(|| format!("'{path}' is nested deeper than {SETTINGS_DEPTH_MAX} levels")),
+                .ok_or_else(|| format!("'{path}' is nested deeper than {SETTINGS_DEPTH_MAX} levels").into()),
             (Shape::List(_), Value::Object(fields)) if fields.is_empty() => Ok(Value::Array(Vec::new())),
             (Shape::List(of), _) => {
                 let items = one_or_many(value).iter().enumerate();
@@ -46,11 +47,11 @@ impl Decoder {
             (Shape::Record(fields), Value::Object(given)) => self.record(given, fields, path),
             (Shape::Record(_), Value::Null) => Ok(Value::Object(Map::new())),
             (_, Value::Array(items)) if items.len() == 1 => self.value(&items[0], shape, path),
-            _ => scalar(value, shape).ok_or_else(|| mismatch(path, shape)),
+            _ => scalar(value, shape).ok_or_else(|| mismatch(path, shape).into()),
         }
     }
 
-    fn map(&mut self, value: &Value, of: Shape, path: &str) -> Result<Value, String> {
+    fn map(&mut self, value: &Value, of: Shape, path: &str) -> Result<Value, InvalidEntry> {
         let mut decoded = Map::new();
         for part in one_or_many(value) {
             for (key, item) in part.as_object().ok_or_else(|| mismatch(path, Shape::Record(&[])))? {
@@ -63,7 +64,7 @@ impl Decoder {
         Ok(Value::Object(decoded))
     }
 
-    fn record(&mut self, given: &Map<String, Value>, fields: &[Field], path: &str) -> Result<Value, String> {
+    fn record(&mut self, given: &Map<String, Value>, fields: &[Field], path: &str) -> Result<Value, InvalidEntry> {
         let dot = if path.is_empty() { "" } else { "." };
         let mut decoded = Map::new();
         for (key, value) in given {

@@ -8,6 +8,7 @@ use crate::check::check_values;
 use crate::context::ensure;
 use crate::decode::decode;
 use crate::encode::encode;
+use crate::error::InvalidEntry;
 use crate::flaw::FieldError;
 use crate::kinds::{GLOBAL, Kind};
 use crate::model::{Destination, Resolver, Router, ServiceIntentions, Split, Splitter, Step, View};
@@ -27,25 +28,27 @@ pub struct Entry {
 
 impl Entry {
     /// Decodes a request's body.
-    pub fn from_json(json: &[u8]) -> Result<Self, String> {
+    pub fn from_json(json: &[u8]) -> Result<Self, InvalidEntry> {
         ensure!(json.len() <= ENTRY_BYTES_MAX, "a config entry may have at most {ENTRY_BYTES_MAX} bytes");
         Self::from_value(&tree::parse(json)?)
     }
 
     /// Decodes a file in HCL or JSON.
-    pub fn from_file(text: &str) -> Result<Self, String> {
+    pub fn from_file(text: &str) -> Result<Self, InvalidEntry> {
         let object = quorate_hcl::parse_hcl(text).map_err(|error| error.to_string())?;
         if let Some(again) = object.members.iter().find(|it| KIND.is_called(&it.key) && it.earlier_line.is_some()) {
-            return Err(format!("line {}: a second entry starts here; put each in a file of its own", again.line));
+            return Err(
+                format!("line {}: a second entry starts here; put each in a file of its own", again.line).into()
+            );
         }
         if let Some(again) = repeats::in_hcl(&object) {
-            return Err(format!("line {}: '{}' is set twice", again.line, again.key));
+            return Err(format!("line {}: '{}' is set twice", again.line, again.key).into());
         }
         Self::from_value(&tree::from_hcl(&quorate_hcl::Kind::Object(object)))
     }
 
     /// Decodes a tree of values.
-    pub fn from_value(value: &Value) -> Result<Self, String> {
+    pub fn from_value(value: &Value) -> Result<Self, InvalidEntry> {
         let word = value.pairs().find(|(key, _)| KIND.is_called(key));
         let (_, word) = word.ok_or("Payload does not contain a kind/Kind key at the top level")?;
         let kind = Kind::parse(word.as_str().ok_or("Kind value in payload is not a string")?)?;

@@ -6,6 +6,7 @@ use quorate_state::{ConfigEntry, Links, Reach, Stamp, State, TERMINATING_GATEWAY
 
 use crate::chain;
 use crate::context::ensure;
+use crate::error::InvalidEntry;
 use crate::kinds::{GLOBAL, Kind};
 use crate::lookup::Lookup;
 use crate::model::{
@@ -74,7 +75,7 @@ pub(crate) fn topics(state: &State, gateway: &str) -> Vec<Topic> {
 }
 
 /// The links of a gateway as the API shows them.
-pub(crate) fn services(state: &State, gateway: &str) -> Result<Vec<GatewayLink>, String> {
+pub(crate) fn services(state: &State, gateway: &str) -> Result<Vec<GatewayLink>, InvalidEntry> {
     links(state, gateway, |entry, listed, name| link(state, entry, listed, name))
 }
 
@@ -89,7 +90,7 @@ fn links<T>(
     state: &State,
     gateway: &str,
     link: impl Fn(&ConfigEntry, &GatewayLink, &str) -> T,
-) -> Result<Vec<T>, String> {
+) -> Result<Vec<T>, InvalidEntry> {
     let Some((reach, entry)) = entry(state, gateway) else { return Ok(Vec::new()) };
     let mut wildcard = None;
     let mut links = BTreeMap::new();
@@ -165,7 +166,7 @@ pub fn check_host_names(
     domain: &str,
     service: &str,
     names: &[String],
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, InvalidEntry> {
     if names.is_empty() {
         return Ok(Vec::new());
     }
@@ -184,7 +185,7 @@ pub fn check_host_names(
 
 /// Checks that a host in lower case can't pass for `server.DATACENTER.DOMAIN`, in any datacenter. Consul's agents trust
 /// the mesh's CA for servers too.
-pub fn check_is_no_server(name: &str, datacenter: &str, domain: &str) -> Result<(), String> {
+pub fn check_is_no_server(name: &str, datacenter: &str, domain: &str) -> Result<(), InvalidEntry> {
     let could_pass = match Vec::from_iter(name.splitn(3, '.'))[..] {
         ["server" | WILDCARD, second, rest] if rest.eq_ignore_ascii_case(domain.trim_matches('.')) => {
             second != "ingress" || second.eq_ignore_ascii_case(datacenter)

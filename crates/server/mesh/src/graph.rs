@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::chain::{self, Summary};
 use crate::context::{Checked, ensure};
 use crate::entry::Entry;
+use crate::error::InvalidEntry;
 use crate::kinds::Kind;
 use crate::lookup::Lookup;
 use crate::model::{IngressGateway, Protocol, ServiceIntentions};
@@ -71,7 +72,7 @@ struct Graph<'a> {
 }
 
 impl Graph<'_> {
-    fn chain(&mut self, service: &str) -> Result<&Summary, String> {
+    fn chain(&mut self, service: &str) -> Result<&Summary, InvalidEntry> {
         if !self.chains.contains_key(service) {
             let summary = chain::summarize(&mut self.entries, service)?;
             self.compiled_bytes += summary.bytes;

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::context::{Context, Need, ensure};
 use crate::encode::encode;
+use crate::error::InvalidEntry;
 use crate::intentions::{self, IntentionId};
 use crate::kinds::{GLOBAL, Kind};
 use crate::model::{ChainOverrides, Intention, Typed, show};
@@ -217,7 +218,7 @@ impl ConfigQuery {
     /// The answer for a caller who has what it [`needs`](Self::needs).
     pub fn evaluate(&self, state: &State, context: &Context<'_>) -> Evaluated {
         let mut reader = Reader { state, context, is_filtered: false };
-        let json = reader.answer(self).unwrap_or_else(|error| Value::from(error).to_string());
+        let json = reader.answer(self).unwrap_or_else(|error| Value::from(error.0).to_string());
         Evaluated { json, is_filtered: reader.is_filtered }
     }
 }
@@ -233,7 +234,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn answer(&mut self, query: &ConfigQuery) -> Result<String, String> {
+    fn answer(&mut self, query: &ConfigQuery) -> Result<String, InvalidEntry> {
         let state = self.state;
         let context = self.context;
         // Clusters without service identities have always answered for any kind.
@@ -331,7 +332,7 @@ impl Reader<'_> {
         is_shown
     }
 
-    fn entries(&mut self, kind: &str, text: &str) -> Result<String, String> {
+    fn entries(&mut self, kind: &str, text: &str) -> Result<String, InvalidEntry> {
         let state = self.state;
         let all: Vec<_> =
             if kind.is_empty() { state.config_entries().collect() } else { state.config_entries_of(kind).collect() };
@@ -354,13 +355,16 @@ impl Reader<'_> {
         Ok(format!("[{}]", shown.join(",")))
     }
 
-    fn intentions(&mut self, filter: &str) -> Result<String, String> {
+    fn intentions(&mut self, filter: &str) -> Result<String, InvalidEntry> {
         filtered_intentions(intentions::all(self.state).into_iter().filter(|it| self.shows_intention(it)), filter)
     }
 }
 
 /// The intentions that pass a filter, as the API shows them.
-pub(crate) fn filtered_intentions(intentions: impl Iterator<Item = Intention>, filter: &str) -> Result<String, String> {
+pub(crate) fn filtered_intentions(
+    intentions: impl Iterator<Item = Intention>,
+    filter: &str,
+) -> Result<String, InvalidEntry> {
     let filter = Filter::parse(filter, &INTENTIONS).map_err(|error| error.to_string())?;
     let mut budget = Budget::default();
     let mut shown = Vec::new();
@@ -372,11 +376,11 @@ pub(crate) fn filtered_intentions(intentions: impl Iterator<Item = Intention>, f
     Ok(encode(&Value::Array(shown), Vec::<Intention>::SHAPE))
 }
 
-fn passes(filter: &Filter, value: &Value, budget: &mut Budget) -> Result<bool, String> {
-    filter.matches(value, budget).map_err(|error| error.to_string())
+fn passes(filter: &Filter, value: &Value, budget: &mut Budget) -> Result<bool, InvalidEntry> {
+    filter.matches(value, budget).map_err(|error| error.to_string().into())
 }
 
-fn matches(state: &State, names: &[String], find: fn(&State, &str) -> Vec<Intention>) -> Result<String, String> {
+fn matches(state: &State, names: &[String], find: fn(&State, &str) -> Vec<Intention>) -> Result<String, InvalidEntry> {
     ensure!(names.len() <= MATCH_NAMES_MAX, "at most {MATCH_NAMES_MAX} names can be matched at once");
     let mut answer = BTreeMap::new();
     let mut count = 0;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use quorate_state::{Reach, State, VirtualIp, fold};
 
 use crate::context::Context;
+use crate::error::InvalidEntry;
 use crate::intentions;
 use crate::kinds::Kind;
 use crate::model::{Action, Reachable};
@@ -17,7 +18,7 @@ pub(crate) fn with_addresses(entry: &VirtualIp) -> Reachable {
 
 /// The services and destinations that a service may call, at least with some requests. This only decides what its proxy
 /// has a route to: the other end enforces the intentions.
-pub(crate) fn upstreams(state: &State, context: &Context<'_>, service: &str) -> Result<Vec<Reachable>, String> {
+pub(crate) fn upstreams(state: &State, context: &Context<'_>, service: &str) -> Result<Vec<Reachable>, InvalidEntry> {
     let mut decisions = BTreeMap::new();
     for intention in intentions::from_source(state, service) {
         let is_allowed = intention.action == Action::Allow || !intention.permissions.is_empty();

@@ -6,6 +6,7 @@ use quorate_hcl::Kind;
 pub(crate) use quorate_json::{is_blank, is_zero};
 use serde_json::{Map, Value};
 
+use crate::error::InvalidEntry;
 use crate::repeats::NoRepeats;
 
 /// The name that stands for all services.
@@ -115,12 +116,12 @@ pub(crate) fn stored(text: &str) -> Value {
 }
 
 /// Parses a request's body. It must not have the reserved key, which stops the servers of 0.1.2.
-pub(crate) fn parse(json: &[u8]) -> Result<Value, String> {
+pub(crate) fn parse(json: &[u8]) -> Result<Value, InvalidEntry> {
     match json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json).trim_ascii_end() {
         [] => Err("EOF".into()),
         json => {
             let tree = quorate_json::from_slice(json).map_err(|error| error.to_string())?;
-            quorate_json::from_slice(json).map(|NoRepeats| tree).map_err(|error| error.to_string())
+            quorate_json::from_slice(json).map(|NoRepeats| tree).map_err(|error| error.to_string().into())
         }
     }
 }
@@ -141,9 +142,9 @@ pub fn from_hcl(value: &Kind) -> Value {
 }
 
 /// Refuses a `null` in a list. Consul panics on one in free-form settings, in its agents and when it restores them.
-pub(crate) fn no_null_item(tree: &Value) -> Result<(), String> {
+pub(crate) fn no_null_item(tree: &Value) -> Result<(), InvalidEntry> {
     match tree {
-        Value::Array(items) if items.iter().any(Value::is_null) => Err("a list must not contain null".to_owned()),
+        Value::Array(items) if items.iter().any(Value::is_null) => Err("a list must not contain null".into()),
         Value::Array(items) => items.iter().try_for_each(no_null_item),
         Value::Object(members) => members.values().try_for_each(no_null_item),
         _ => Ok(()),

@@ -26,7 +26,7 @@ pub fn warnings(entry: &Entry) -> Vec<String> {
         Kind::ServiceDefaults => of_extensions(&entry.view::<ServiceDefaults>().envoy_extensions),
         Kind::ProxyDefaults => of_extensions(&entry.view::<ProxyDefaults>().envoy_extensions),
         Kind::Mesh => of_mesh(&entry.view()),
-        Kind::Router => Vec::from_iter(coverage::check_routes(&entry.view()).err()),
+        Kind::Router => Vec::from_iter(coverage::check_routes(&entry.view()).err().map(|error| error.0)),
         Kind::Splitter | Kind::Resolver | Kind::IngressGateway => Vec::new(),
         Kind::TerminatingGateway => of_origination(&entry.view()),
         Kind::JwtProvider => unused("Quorate does not verify JWTs in the mesh"),

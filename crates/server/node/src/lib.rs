@@ -60,7 +60,7 @@ pub use self::acl::limits::RequestLimits;
 pub use self::acl::{Acl, AclConfig, AgentToken, AgentTokens, DownPolicy, checked_template};
 pub use self::certificates::agent_ca::{Introducer, Issuing, Newcomer};
 pub use self::certificates::enrolment::{
-    Credential, Enrolment, Entry, InUse, Init, IssuedFiles, Joiner, Membership, Renewal,
+    Credential, Enrolment, EnrolmentError, Entry, InUse, Init, IssuedFiles, Joiner, Membership, Renewal,
 };
 pub use self::certificates::identities::{Identities, IdentityRequest, KnownRoots, Leaf};
 pub use self::client::Subject;
@@ -72,10 +72,13 @@ pub use self::leader::{Controller, Duty, FailoverGateway, Leader, LeaderState};
 pub use self::local::generations::Generations;
 pub use self::local::workers::{Permit, Permits, Workers};
 pub use self::membership::identity::KeepCluster;
-pub use self::membership::pool::{CoordinateConfig, Discovery, EventReceiver, Joining, NotJoined, OwnService};
+pub use self::membership::pool::{
+    CoordinateConfig, Discovery, EventReceiver, Joining, LookupError, NotJoined, OwnService,
+};
 pub use self::node::Asker;
 pub use self::node::config::{Config, READ_WAIT, ROTATION_SPREAD};
 pub use self::node::handle::Handle;
+pub use self::node::handle::ownership::OwnershipError;
 pub use self::node::restore::{Restore, Restored, failing_ca, failing_logins, unusable};
 pub use self::reads::{Reads, Templates, View, WaitPermit};
 pub use self::routing::throttle::RequestRate;

@@ -4,8 +4,10 @@ use quorate_archive::ArchiveError;
 use quorate_base::account::NoRoom;
 pub use quorate_consensus::Outcome;
 use quorate_consensus::{Member, NodeId};
+use quorate_mesh::InvalidEntry;
 
 use crate::codec::NeedsNewerFormat;
+use crate::invalid::InvalidRequest;
 
 /// The accessor that Consul gives a token that nobody could confirm.
 pub(crate) const UNCONFIRMED: &str = "primary-dc-down";
@@ -196,6 +198,11 @@ impl Refusal {
         Self::NeedsOwnServers("Consul's servers have no change feed".to_owned())
     }
 
+    /// Rejects a request with the message of a different error.
+    pub fn rejected(reason: impl std::fmt::Display) -> Self {
+        Self::Rejected(reason.to_string())
+    }
+
     /// Gives a rejection its precise kind, where a request that Consul lacks has run into a check for both.
     pub fn rejected_as(self, kind: fn(String) -> Self) -> Self {
         if let Self::Rejected(reason) = self { kind(reason) } else { self }
@@ -215,6 +222,18 @@ impl Refusal {
     /// The error while the node is shutting down.
     pub fn stopping() -> Self {
         Self::NotRead(ReadError::Stopped("it is shutting down".to_owned()))
+    }
+}
+
+impl From<InvalidRequest> for Refusal {
+    fn from(InvalidRequest(reason): InvalidRequest) -> Self {
+        Self::Rejected(reason)
+    }
+}
+
+impl From<InvalidEntry> for Refusal {
+    fn from(InvalidEntry(reason): InvalidEntry) -> Self {
+        Self::Rejected(reason)
     }
 }
 

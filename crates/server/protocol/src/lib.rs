@@ -25,6 +25,7 @@ mod federation;
 mod freshness;
 pub mod history;
 pub mod inspect;
+mod invalid;
 mod lease;
 pub mod message;
 pub mod migration;
@@ -60,6 +61,7 @@ pub use events::{Event, EventList};
 pub use execute::Execute;
 pub use federation::{Amendment, FederationReply, Heartbeat, LinkState, LinkStatus, ReplicationStatus};
 pub use freshness::{Consistency, Freshness};
+pub use invalid::InvalidRequest;
 pub use lease::LEASE_PREFIX;
 pub use origin::Origin;
 pub use permissions::{

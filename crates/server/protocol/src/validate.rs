@@ -7,6 +7,7 @@ use quorate_state::{
     quote,
 };
 
+use crate::InvalidRequest;
 use crate::txn::InvalidStep;
 
 /// The most checks in one registration: about a thousand times as many as a service has. Consul has no limit.
@@ -22,7 +23,7 @@ const HEADERS_MAX: usize = 1_024;
 const HEADER_NAMES_BYTES_MAX: usize = 64 << 10;
 
 /// Refuses too many headers. Each name comes with the number of its values.
-pub fn headers<'a>(headers: impl Iterator<Item = (&'a str, usize)>) -> Result<(), String> {
+pub fn headers<'a>(headers: impl Iterator<Item = (&'a str, usize)>) -> Result<(), InvalidRequest> {
     let mut count = 0;
     let mut bytes = 0;
     for (name, values) in headers {
@@ -30,16 +31,18 @@ pub fn headers<'a>(headers: impl Iterator<Item = (&'a str, usize)>) -> Result<()
         bytes += name.len() * values;
     }
     if count > HEADERS_MAX {
-        return Err(format!("{count} headers exceed the limit of {HEADERS_MAX}"));
+        return Err(format!("{count} headers exceed the limit of {HEADERS_MAX}").into());
     }
     if bytes > HEADER_NAMES_BYTES_MAX {
-        return Err(format!("the names of the headers take {bytes} bytes, and the limit is {HEADER_NAMES_BYTES_MAX}"));
+        return Err(
+            format!("the names of the headers take {bytes} bytes, and the limit is {HEADER_NAMES_BYTES_MAX}").into()
+        );
     }
     Ok(())
 }
 
 /// Refuses the id and the name of a service if one is too long.
-pub fn service_names(id: &str, name: &str) -> Result<(), String> {
+pub fn service_names(id: &str, name: &str) -> Result<(), InvalidRequest> {
     name_length("the id of a service", id).and_then(|()| name_length("the name of a service", name))
 }
 
@@ -66,24 +69,24 @@ pub fn kind_and_ports(kind: &str, ports: impl IntoIterator<Item = i64>) -> Resul
     ports.into_iter().find(|port| !(-1..=65_535).contains(port)).map_or(Ok(()), |port| Err(UnusableService::Port(port)))
 }
 
-fn name_length(what: &str, name: &str) -> Result<(), String> {
+fn name_length(what: &str, name: &str) -> Result<(), InvalidRequest> {
     if name.len() > NAME_BYTES_MAX {
-        return Err(format!("{what} has {} bytes, and the limit is {NAME_BYTES_MAX}", name.len()));
+        return Err(format!("{what} has {} bytes, and the limit is {NAME_BYTES_MAX}", name.len()).into());
     }
     Ok(())
 }
 
 /// Refuses a registration with too many checks.
-pub fn check_count(checks: usize) -> Result<(), String> {
+pub fn check_count(checks: usize) -> Result<(), InvalidRequest> {
     if checks > CHECKS_MAX {
-        return Err(format!("{checks} checks in one registration exceed the limit of {CHECKS_MAX}"));
+        return Err(format!("{checks} checks in one registration exceed the limit of {CHECKS_MAX}").into());
     }
     Ok(())
 }
 
 /// Refuses an operation that would store what clients can't decode, or names that are too long. No node proposes one,
 /// but `apply` still takes those that earlier releases committed.
-pub fn operation(operation: &Operation) -> Result<(), String> {
+pub fn operation(operation: &Operation) -> Result<(), InvalidRequest> {
     match operation {
         Operation::Register(registration) => {
             stored_node(&registration.node)?;
@@ -96,7 +99,7 @@ pub fn operation(operation: &Operation) -> Result<(), String> {
 }
 
 /// Refuses a step of a transaction, like [`operation`].
-pub fn step(step: &TxnOperation) -> Result<(), String> {
+pub fn step(step: &TxnOperation) -> Result<(), InvalidRequest> {
     use CatalogVerb::{Cas, Set};
     match step {
         TxnOperation::Node(Set | Cas(_), node) => stored_node(node),
@@ -106,20 +109,20 @@ pub fn step(step: &TxnOperation) -> Result<(), String> {
     }
 }
 
-fn stored_node(node: &Node) -> Result<(), String> {
+fn stored_node(node: &Node) -> Result<(), InvalidRequest> {
     name_length("the name of a node", &node.name).and_then(|()| no_problem(node.locality.problem()))
 }
 
-fn stored_service(service: &Service) -> Result<(), String> {
+fn stored_service(service: &Service) -> Result<(), InvalidRequest> {
     service_names(&service.id, &service.name).and_then(|()| no_problem(service.problem()))
 }
 
-fn no_problem(problem: Option<&str>) -> Result<(), String> {
-    problem.map_or(Ok(()), |problem| Err(problem.to_owned()))
+fn no_problem(problem: Option<&str>) -> Result<(), InvalidRequest> {
+    problem.map_or(Ok(()), |problem| Err(problem.into()))
 }
 
 /// Refuses a service that can't be stored, and a proxy without a destination.
-pub fn service(service: &Service) -> Result<(), String> {
+pub fn service(service: &Service) -> Result<(), InvalidRequest> {
     stored_service(service)?;
     if service.kind != "connect-proxy" {
         return Ok(());
@@ -143,27 +146,27 @@ pub fn proxy_errors(has_endpoint: bool, destination: &str) -> Vec<String> {
 }
 
 /// Refuses with a list of the errors, if there are any.
-pub fn no_errors(errors: &[String]) -> Result<(), String> {
+pub fn no_errors(errors: &[String]) -> Result<(), InvalidRequest> {
     let count = match errors.len() {
         0 => return Ok(()),
         1 => "1 error".to_owned(),
         more => format!("{more} errors"),
     };
     let list: String = errors.iter().map(|error| format!("\n\t* {error}")).collect();
-    Err(format!("{count} occurred:{list}\n\n"))
+    Err(format!("{count} occurred:{list}\n\n").into())
 }
 
 /// What happens to a session's keys when it ends.
-pub fn session_behavior(word: &str) -> Result<SessionBehavior, String> {
+pub fn session_behavior(word: &str) -> Result<SessionBehavior, InvalidRequest> {
     match word {
         "" | "release" => Ok(SessionBehavior::Release),
         "delete" => Ok(SessionBehavior::Delete),
-        other => Err(format!("Invalid Behavior setting '{other}'")),
+        other => Err(format!("Invalid Behavior setting '{other}'").into()),
     }
 }
 
 /// A session's time to live, which is 0 for none or within the bounds.
-pub fn session_ttl(text: &str, bounds: Option<(GoDuration, GoDuration)>) -> Result<GoDuration, String> {
+pub fn session_ttl(text: &str, bounds: Option<(GoDuration, GoDuration)>) -> Result<GoDuration, InvalidRequest> {
     if text.is_empty() {
         return Ok(GoDuration(0));
     }
@@ -172,7 +175,7 @@ pub fn session_ttl(text: &str, bounds: Option<(GoDuration, GoDuration)>) -> Resu
         && ttl != GoDuration(0)
         && !(min..=max).contains(&ttl)
     {
-        return Err(format!("Invalid Session TTL '{}', must be between [{min}={max}]", ttl.0));
+        return Err(format!("Invalid Session TTL '{}', must be between [{min}={max}]", ttl.0).into());
     }
     Ok(ttl)
 }

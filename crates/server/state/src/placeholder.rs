@@ -6,7 +6,7 @@
 
 use uuid::Uuid;
 
-use crate::{AclEntry, AclId, Grants, Policy, Role, State};
+use crate::{AclEntry, AclId, Grants, Policy, Refusal, Role, State};
 
 /// Valid names have no spaces.
 const PREFIX: &str = "deleted ";
@@ -53,11 +53,11 @@ impl State {
     }
 
     /// Refuses a client's link to a placeholder, in the words for a link to nothing.
-    pub fn check_no_placeholders(&self, grants: &Grants) -> Result<(), String> {
+    pub fn check_no_placeholders(&self, grants: &Grants) -> Result<(), Refusal> {
         let policies = grants.policies.iter().map(|link| ("policy", link.id, AclId::Policy(link.id)));
         let mut links = grants.roles.iter().map(|link| ("role", link.id, AclId::Role(link.id))).chain(policies);
         match links.find(|(.., id)| self.acl.get(id).is_some_and(|entry| entry.is_placeholder())) {
-            Some((kind, id, _)) => Err(format!("No such ACL {kind} with ID \"{id}\"")),
+            Some((kind, id, _)) => Err(format!("No such ACL {kind} with ID \"{id}\"").into()),
             None => Ok(()),
         }
     }

@@ -69,3 +69,15 @@ pub enum Refusal {
     #[error("{0}")]
     Invalid(String),
 }
+
+impl From<String> for Refusal {
+    fn from(message: String) -> Self {
+        Self::Invalid(message)
+    }
+}
+
+impl From<&str> for Refusal {
+    fn from(message: &str) -> Self {
+        Self::Invalid(message.to_owned())
+    }
+}

@@ -17,6 +17,16 @@ use crate::keyring::{FILE, Key, Keyring, KeyringError};
 use crate::wire::message::Name;
 use crate::wire::serf::{KeyAnswer, Question};
 
+#[derive(Debug, thiserror::Error)]
+enum KeyChangeError {
+    #[error("the query has no key")]
+    NoKey,
+    #[error(transparent)]
+    Keyring(#[from] KeyringError),
+    #[error("the keys can't be saved: {0}")]
+    Save(io::Error),
+}
+
 /// This member's keys, and where they are kept.
 pub(super) struct Keys {
     current: Mutex<Arc<Keyring>>,
@@ -65,9 +75,10 @@ impl Keys {
             (Question::UseKey, Some(key)) => self.change(host, key, |keys, key| keys.make_primary(&key)).await,
             (Question::RemoveKey, Some(key)) => self.change(host, key, |keys, key| keys.remove(&key)).await,
             (Question::ListKeys, _) => return KeyAnswer::listing(&self.current()),
-            _ => Err("the query has no key".to_owned()),
+            _ => Err(KeyChangeError::NoKey),
         };
-        KeyAnswer { is_done: changed.is_ok(), message: changed.err().unwrap_or_default(), ..KeyAnswer::default() }
+        let message = changed.as_ref().err().map(ToString::to_string).unwrap_or_default();
+        KeyAnswer { is_done: changed.is_ok(), message, ..KeyAnswer::default() }
     }
 
     /// Changes the keys. If they can't be saved, the old ones stay.
@@ -76,17 +87,17 @@ impl Keys {
         host: &Host,
         key: Key,
         change: fn(&mut Keyring, Key) -> Result<(), KeyringError>,
-    ) -> Result<(), String> {
+    ) -> Result<(), KeyChangeError> {
         let _turn = self.turn.lock().await;
         let mut keyring = Keyring::clone(&self.current());
-        change(&mut keyring, key).map_err(|error| error.to_string())?;
+        change(&mut keyring, key)?;
         let keyring = Arc::new(keyring);
         if let Some(directory) = self.directory.clone() {
             let disk = host.disk.clone();
             let saved = keyring.clone();
             let saving = host.offload(move || saved.save(&*disk, &directory)).await;
             let ending = || Err(io::Error::other("this member is stopping"));
-            saving.unwrap_or_else(ending).map_err(|error| format!("the keys can't be saved: {error}"))?;
+            saving.unwrap_or_else(ending).map_err(KeyChangeError::Save)?;
         }
         *self.current.lock().or_abort() = keyring;
         Ok(())

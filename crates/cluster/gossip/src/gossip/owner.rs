@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, ready};
 
 use crate::pool::{Asked, Candidate, Member};
-use crate::swim::{InvalidConfig, Refused};
+use crate::swim::{InvalidConfig, NotAdmitted, Refused};
 use crate::wire::message::{Condition, Exchange, Name};
 use crate::wire::serf::{Tags, decode_tags, find_tag};
 
@@ -22,7 +22,7 @@ pub trait Owner: Send + Sync + 'static {
     /// both sides see it.
     ///
     /// It is called while the members are locked, so it must not ask for them, and should be quick.
-    fn admit(&self, _candidate: Candidate<'_>) -> Result<(), String> {
+    fn admit(&self, _candidate: Candidate<'_>) -> Result<(), NotAdmitted> {
         Ok(())
     }
 
@@ -74,7 +74,7 @@ impl Previewed {
     }
 
     /// The refusal of its pool because of this member.
-    pub fn refused(&self, reason: impl Into<String>) -> Refused {
+    pub fn refused(&self, reason: impl Into<NotAdmitted>) -> Refused {
         Refused { node: self.name.clone(), address: self.address, reason: reason.into() }
     }
 

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 
 use super::Pool;
 use super::config::{CLUSTER_TAG, DATACENTER_TAG, ID_TAG};
-use crate::swim::{Others, Owner, Profile, Refused};
+use crate::swim::{NotAdmitted, Others, Owner, Profile, Refused};
 use crate::wire::message::{Alive, Condition, Exchange};
 use crate::wire::serf::{Status, Tags, decode_tags, find_tag};
 
@@ -20,8 +20,8 @@ pub struct Candidate<'a> {
     pub tags: &'a Tags,
 }
 
-/// Admits a candidate, or returns the reason for refusing it. The reason follows "member … is not accepted:".
-pub type Admit = dyn Fn(Candidate<'_>) -> Result<(), String> + Send + Sync;
+/// Admits a candidate, or returns the reason for refusing it.
+pub type Admit = dyn Fn(Candidate<'_>) -> Result<(), NotAdmitted> + Send + Sync;
 
 /// The rules for the machine below.
 pub(super) fn owner(admit: Box<Admit>) -> Owner {
@@ -40,13 +40,13 @@ fn id(meta: &[u8]) -> Option<String> {
 
 /// Compares with the first member of its datacenter that names its cluster. The rest were already compared with that
 /// member.
-fn check_cluster(cluster: &str, datacenter: Option<&String>, others: Others<'_>) -> Result<(), String> {
+fn check_cluster(cluster: &str, datacenter: Option<&String>, others: Others<'_>) -> Result<(), NotAdmitted> {
     let datacenter = without_remark(datacenter);
     let mut neighbours =
         others.filter(|other| without_remark(find_tag(&other.meta, DATACENTER_TAG).as_ref()) == datacenter);
     match neighbours.find_map(|other| Some((other, find_tag(&other.meta, CLUSTER_TAG)?))) {
         Some((Profile { node, address, .. }, here)) if here != cluster => {
-            Err(format!("it belongs to a different cluster ({cluster}) than {node:?} at {address} ({here})"))
+            Err(format!("it belongs to a different cluster ({cluster}) than {node:?} at {address} ({here})").into())
         }
         _ => Ok(()),
     }
@@ -77,7 +77,7 @@ impl Pool {
                 && self.swim.admit(clone).is_ok()
             {
                 let reason = format!("its id {id} is taken by {name:?} at {address}; give each node an id of its own");
-                return Err(Refused { node: clone.node.clone(), address: clone.address, reason });
+                return Err(Refused { node: clone.node.clone(), address: clone.address, reason: NotAdmitted(reason) });
             }
         }
         Ok(())

@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::effect::Effect;
 use super::news::{Audience, is_valid};
-use super::{Presence, Swim};
+use super::{NotAdmitted, Presence, Swim};
 use crate::wire::message::{Claim, Condition, Exchange, Name, NodeState};
 
 /// Up to this many members, exchanges are as frequent as configured. In a larger pool each one is larger, so they are
@@ -30,7 +30,7 @@ pub struct Refused {
     pub node: Name,
     pub address: SocketAddr,
     /// Why, as a sentence.
-    pub reason: String,
+    pub reason: NotAdmitted,
 }
 
 impl Swim {
@@ -105,9 +105,9 @@ impl Swim {
             && !self.may_move(known, alive)
         {
             let owner = known.profile.address;
-            return Err(refused(format!(
-                "its name is taken by the member at {owner}, which is alive or was until recently"
-            )));
+            return Err(refused(
+                format!("its name is taken by the member at {owner}, which is alive or was until recently").into(),
+            ));
         }
         self.admit(alive).map(|()| true).map_err(refused)
     }

@@ -9,7 +9,7 @@ use super::effect::{Effect, Event};
 use super::member::{Member, understand_each_other};
 use super::suspicion::Limits;
 use super::table::{Entry, moment};
-use super::{Presence, Swim, config};
+use super::{NotAdmitted, Presence, Swim, config};
 use crate::wire::message::{Alive, Claim, Condition, META_BYTES_MAX, Message, Name};
 
 /// News may be ahead of what we know by this many incarnations. A bogus claim with the highest number would otherwise
@@ -298,11 +298,11 @@ impl Swim {
     }
 
     /// Asks the owner whether to admit a node, and checks the versions of the protocols.
-    pub(crate) fn admit(&self, alive: &Alive) -> Result<(), String> {
+    pub(crate) fn admit(&self, alive: &Alive) -> Result<(), NotAdmitted> {
         if !understand_each_other(&self.me.versions, &alive.versions) {
             let theirs = alive.versions;
             let ours = self.me.versions;
-            return Err(format!("its protocol versions are {theirs:?}, which do not fit {ours:?}"));
+            return Err(format!("its protocol versions are {theirs:?}, which do not fit {ours:?}").into());
         }
         let living = self.table.iter().filter(|entry| entry.condition == Condition::Alive);
         (self.owner.admit)(alive, &mut living.map(|entry| &*entry.profile).filter(|other| other.node != alive.node))

@@ -8,8 +8,25 @@ use crate::wire::message::Alive;
 /// The members that are alive, except for the one in question.
 pub type Others<'a> = &'a mut dyn Iterator<Item = &'a Profile>;
 
+/// Why a node may not be a member. The message follows "member … is not accepted:".
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct NotAdmitted(pub String);
+
+impl From<String> for NotAdmitted {
+    fn from(message: String) -> Self {
+        Self(message)
+    }
+}
+
+impl From<&str> for NotAdmitted {
+    fn from(message: &str) -> Self {
+        Self(message.to_owned())
+    }
+}
+
 /// Admits a node, or returns the reason for refusing it, as a sentence.
-pub type Admit = dyn Fn(&Alive, Others<'_>) -> Result<(), String> + Send + Sync;
+pub type Admit = dyn Fn(&Alive, Others<'_>) -> Result<(), NotAdmitted> + Send + Sync;
 
 /// Decides whether a node at a new address is the member that we know, or merely has the same name.
 pub type IsSame = dyn Fn(&Profile, &Alive) -> bool + Send + Sync;

@@ -249,7 +249,7 @@ fn a_full_table_has_room_only_in_place_of_the_gone() {
 #[test]
 fn a_foreign_pool_is_refused_before_anything_changes() {
     let admit = |alive: &Alive, _: crate::swim::Others<'_>| {
-        if *alive.node == *"foreign" { Err("it is in dc2".to_owned()) } else { Ok(()) }
+        if *alive.node == *"foreign" { Err("it is in dc2".into()) } else { Ok(()) }
     };
     let owner = Owner { admit: Box::new(admit), ..Owner::default() };
     let mut table = Table::new(Config::default(), owner, &["b"]);
@@ -270,7 +270,7 @@ fn a_foreign_pool_is_refused_before_anything_changes() {
     old.node.versions = [1, 1, 1, 2, 5, 4];
     let refused = table.swim.merge(table.now, &exchange(&[old])).unwrap_err();
     let expected = "its protocol versions are [1, 1, 1, 2, 5, 4], which do not fit [1, 5, 2, 2, 5, 4]";
-    assert_eq!(refused.reason, expected);
+    assert_eq!(refused.reason.to_string(), expected);
 }
 
 #[test]

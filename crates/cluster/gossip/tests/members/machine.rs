@@ -12,7 +12,7 @@ use quorate_base::{Host, MemoryDisk, Spawn};
 use quorate_fakes::MemoryNetwork;
 use quorate_gossip::pool::{Asked, Candidate};
 use quorate_gossip::wire::serf::{Event, Status};
-use quorate_gossip::{Gossip, Owner, Settings};
+use quorate_gossip::{Gossip, NotAdmitted, Owner, Settings};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep};
 
@@ -38,9 +38,9 @@ pub(crate) struct Watcher {
 }
 
 impl Owner for Watcher {
-    fn admit(&self, candidate: Candidate<'_>) -> Result<(), String> {
+    fn admit(&self, candidate: Candidate<'_>) -> Result<(), NotAdmitted> {
         match candidate.tags.get("dc") {
-            Some(foreign) => Err(format!("it is in {foreign}")),
+            Some(foreign) => Err(format!("it is in {foreign}").into()),
             None => Ok(()),
         }
     }

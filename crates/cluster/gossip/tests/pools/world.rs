@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use quorate_gossip::NotAdmitted;
 use quorate_gossip::pool::{Candidate, Config, Effect, Identity, Pool, SavedState};
 use quorate_gossip::wire::message::Message;
 use quorate_gossip::wire::serf::Tags;
@@ -39,9 +40,9 @@ pub(crate) struct World {
 }
 
 /// Members of one `dc` accept each other.
-fn admit(own: &Tags, candidate: Candidate<'_>) -> Result<(), String> {
+fn admit(own: &Tags, candidate: Candidate<'_>) -> Result<(), NotAdmitted> {
     match (own.get("dc"), candidate.tags.get("dc")) {
-        (Some(own), Some(theirs)) if own != theirs => Err(format!("it is in {theirs}, and this is {own}")),
+        (Some(own), Some(theirs)) if own != theirs => Err(format!("it is in {theirs}, and this is {own}").into()),
         _ => Ok(()),
     }
 }

@@ -266,7 +266,7 @@ impl Answerer {
     fn admit(&self, is_stream: bool) -> Result<Incoming, Refusal> {
         match self.closing {
             Some(reason) => Err(Refusal::Refused(reason.to_owned())),
-            None => Incoming::new(is_stream, &self.budget).map_err(Refusal::Busy),
+            None => Incoming::new(is_stream, &self.budget).map_err(Refusal::from),
         }
     }
 

@@ -112,7 +112,7 @@ impl Caller {
         if count >= limit {
             return Err(CallError::Busy(format!("{limit} calls to this node are in progress, which is the limit")));
         }
-        let incoming = Incoming::new(is_stream, &self.budget).map_err(CallError::Busy)?;
+        let incoming = Incoming::new(is_stream, &self.budget).map_err(|error| CallError::Busy(error.to_string()))?;
         let outgoing = if is_stream { Outgoing::new(request) } else { Outgoing::whole(request) };
         if self.silence().is_none() {
             self.keepalive.restart(now);

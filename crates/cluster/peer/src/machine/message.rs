@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use quorate_base::account::Charge;
 
+use super::budget::OverBudget;
 use super::{Budget, Push, Read};
 use crate::error::Refusal;
 use crate::wire::{Frame, MESSAGE_BYTES_MAX, Malformed, PIECE_BYTES_MAX, WINDOW_BYTES};
@@ -120,7 +121,7 @@ impl Incoming {
 
     /// A message to be handed on when it is complete or, if it is a stream, to be read as it arrives. For a stream, the
     /// whole window is charged from the beginning.
-    pub(super) fn new(is_stream: bool, budget: &Budget) -> Result<Self, String> {
+    pub(super) fn new(is_stream: bool, budget: &Budget) -> Result<Self, OverBudget> {
         let mut incoming = Self { is_stream, ..Self::unwanted() };
         budget.pay(&mut incoming.charge, if is_stream { WINDOW_BYTES } else { CALL_BYTES })?;
         Ok(incoming)
@@ -159,7 +160,7 @@ impl Incoming {
         if length > held {
             // Doubling keeps the cost of copying linear. Most messages have a single piece and need no more.
             let room = length.max((2 * held).min(MESSAGE_BYTES_MAX));
-            budget.pay(&mut self.charge, room - held).map_err(Refusal::Busy)?;
+            budget.pay(&mut self.charge, room - held)?;
             self.bytes.reserve_exact(room - self.bytes.len());
         }
         Ok(())

@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_gossip::pool::{Asked, Candidate, Member};
 use quorate_gossip::swim::Refused;
-use quorate_gossip::{Gossip, JoinProblem, Owner, Preview, Previewed};
+use quorate_gossip::{Gossip, JoinProblem, NotAdmitted, Owner, Preview, Previewed};
 use quorate_node::extension::{Admission, Servers};
 use quorate_protocol::BoxFuture;
 use quorate_protocol::tags::{self, Own, PoolKind, Presence, Server, Tags, Welcome, is_in_consuls_wan, is_server};
@@ -159,13 +159,13 @@ impl Rules {
     }
 
     /// Whether a candidate would be admitted if this node were in a pool of this kind.
-    fn check(&self, kind: PoolKind, candidate: Candidate<'_>) -> Result<(), String> {
+    fn check(&self, kind: PoolKind, candidate: Candidate<'_>) -> Result<(), NotAdmitted> {
         self.usual.check_address(candidate.address.ip())?;
         let welcome = self.pool_state().welcome();
         self.usual.check_tags((kind, welcome), candidate).map_err(|reason| {
             match (self.usual.own.server, kind, welcome, PoolKind::of(candidate.tags)) {
                 (Some(_), PoolKind::Quorate, Welcome::Nobody, Some(PoolKind::Consul)) => {
-                    format!("{reason}; {TO_MIGRATE}")
+                    format!("{reason}; {TO_MIGRATE}").into()
                 }
                 _ => reason,
             }
@@ -226,16 +226,14 @@ impl Rules {
 }
 
 impl Owner for Rules {
-    fn admit(&self, candidate: Candidate<'_>) -> Result<(), String> {
+    fn admit(&self, candidate: Candidate<'_>) -> Result<(), NotAdmitted> {
         let kind = match (self.kind(), PoolKind::of(candidate.tags)) {
             (Some(kind), _) => kind,
             // Both kinds have the same rules for such a member.
             (None, None) => PoolKind::Quorate,
             // Consul keeps calling the addresses of former members for days.
             (None, Some(PoolKind::Consul)) if !self.is_passive.load(Ordering::Relaxed) => {
-                return Err(
-                    "it is in a pool of Consul, which the agent's own join addresses have not led to".to_owned()
-                );
+                return Err("it is in a pool of Consul, which the agent's own join addresses have not led to".into());
             }
             (None, Some(theirs)) => {
                 self.check(theirs, candidate)?;

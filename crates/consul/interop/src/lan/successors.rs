@@ -1,6 +1,7 @@
 //! A client agent remembers Quorate's servers in its pool of Consul. While it is down, they may take over and finish the
 //! migration. Consul's old servers then know nothing of that, so after a restart the agent asks Quorate's first.
 
+use std::io;
 use std::net::{AddrParseError, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use quorate_protocol::migration::SUCCESSORS_FILE;
 use tokio::time::sleep;
 
 use super::Rules;
+use crate::error::UnreadableFile;
 use crate::members::{live_consul_servers, live_successors};
 
 /// Any one of them will do.
@@ -26,19 +28,17 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The addresses that this agent stopped with. A damaged file is an error, since it may be all that keeps two clusters
 /// apart.
-pub(crate) fn load(disk: &dyn Disk, directory: &Path) -> Result<Vec<SocketAddr>, String> {
+pub(crate) fn load(disk: &dyn Disk, directory: &Path) -> Result<Vec<SocketAddr>, UnreadableFile> {
     let path = directory.join(SUCCESSORS_FILE);
     let addresses = match text_file::read(disk, &path, FILE_BYTES_MAX) {
         Ok(text) => {
             let parsed: Result<Vec<SocketAddr>, AddrParseError> =
                 text.unwrap_or_default().lines().map(str::parse).collect();
-            parsed.map_err(|error| error.to_string())
+            parsed.map_err(io::Error::other)
         }
-        Err(error) => Err(error.to_string()),
+        Err(error) => Err(error),
     };
-    addresses.map_err(|problem| {
-        format!("{} can't be read: {problem}; delete it if no migration is under way", path.display())
-    })
+    addresses.map_err(|error| UnreadableFile::Successors { path, error })
 }
 
 /// Joins the servers that were `stored`, and from then on keeps the file current. Ends with the pool.

@@ -9,22 +9,24 @@ use quorate_protocol::migration::MIGRATION_FILE;
 use quorate_state::{MigrationStatus, Phase};
 use serde_json::json;
 
+use crate::error::UnreadableFile;
+
 const VERSION: u64 = 1;
 /// Ten times what is written.
 const BYTES_MAX: usize = 1 << 10;
 
 /// Loads the stored status. Without a file, returns the status before any switch.
-pub(super) fn load(disk: &dyn Disk, directory: &Path) -> Result<MigrationStatus, String> {
+pub(super) fn load(disk: &dyn Disk, directory: &Path) -> Result<MigrationStatus, UnreadableFile> {
     let path = directory.join(MIGRATION_FILE);
-    let problem = match text_file::read(disk, &path, BYTES_MAX).map(|text| text.as_deref().map(parse)) {
+    let error = match text_file::read(disk, &path, BYTES_MAX).map(|text| text.as_deref().map(parse)) {
         Ok(None) => return Ok(MigrationStatus::default()),
         Ok(Some(Some(status))) => return Ok(status),
         Ok(Some(None)) => {
-            "it is damaged or from a newer release; without it, this agent asks Quorate's servers".to_owned()
+            io::Error::other("it is damaged or from a newer release; without it, this agent asks Quorate's servers")
         }
-        Err(error) => error.to_string(),
+        Err(error) => error,
     };
-    Err(format!("{} can't be read: {problem}", path.display()))
+    Err(UnreadableFile::Status { path, error })
 }
 
 pub(super) fn save(disk: &dyn Disk, directory: &Path, status: MigrationStatus) -> io::Result<()> {

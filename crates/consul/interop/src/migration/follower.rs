@@ -15,6 +15,7 @@ use tracing::{info, warn};
 
 use super::reports::{ask, status_wait};
 use super::{file, index_min};
+use crate::error::MigrationError;
 use crate::lan::Rules;
 use crate::lan::handed_back::{self, HandedBack};
 use crate::members::live_successors;
@@ -101,7 +102,7 @@ impl Follower {
                 continue;
             };
             if backoff.is_at_max() && !std::mem::replace(&mut is_reported, true) {
-                warn!(problem, "this agent can't follow the migration, and keeps using the same servers");
+                warn!(%problem, "this agent can't follow the migration, and keeps using the same servers");
             }
             self.seen = None;
             backoff.wait().await;
@@ -123,13 +124,13 @@ impl Follower {
         }
     }
 
-    async fn adopt(&mut self, status: MigrationStatus) -> Result<(), String> {
+    async fn adopt(&mut self, status: MigrationStatus) -> Result<(), MigrationError> {
         self.follow(self.consul.switch.position().status, status)?;
         self.keep(status).await
     }
 
     /// Reports, and waits until there is an answer or something new to report.
-    async fn step(&mut self) -> Result<(), String> {
+    async fn step(&mut self) -> Result<(), MigrationError> {
         let switch = &self.consul.switch;
         let position @ Position { consul_servers, .. } = switch.position();
         let is_drained = position.is_holding() && !switch.has_writes();
@@ -156,25 +157,25 @@ impl Follower {
     }
 
     /// `None` if the migration is finished.
-    async fn ask(&self, report: Report, phase: Phase) -> Result<Option<MigrationStatus>, String> {
+    async fn ask(&self, report: Report, phase: Phase) -> Result<Option<MigrationStatus>, MigrationError> {
         let (id, server) = self.connections.own_server().ok_or(NO_SERVER)?;
         let at_most = TIMEOUT + self.seen.map_or(Duration::ZERO, |_| status_wait(phase));
         let request = MigrationRequest::Follow { seen: self.seen, report };
         let problem = match ask(&self.connections, id, &server, request, at_most).await {
             Ok(MigrationReply::Status(status)) => return Ok(Some(status)),
             Ok(MigrationReply::Finished) => return Ok(None),
-            Ok(MigrationReply::Reports(_) | MigrationReply::Unsupported(_)) => "it answered something else".to_owned(),
+            Ok(MigrationReply::Reports(_) | MigrationReply::Unsupported(_)) => "it answered something else".into(),
             Err(problem) => problem,
         };
         self.connections.avoid_own(id);
-        Err(format!("{}: {problem}", server.name))
+        Err(format!("{}: {problem}", server.name).into())
     }
 
     /// Calls take turns and a leader confirms each answer, so the last one has the highest epoch. The exception is a
     /// cluster that was started afresh, which must not send this agent back to Consul.
-    fn follow(&self, old: MigrationStatus, new: MigrationStatus) -> Result<(), String> {
+    fn follow(&self, old: MigrationStatus, new: MigrationStatus) -> Result<(), MigrationError> {
         if old.phase.is_at_quorate() && !new.phase.is_at_quorate() && new.index_min <= old.index_min {
-            return Err("Quorate's servers have lost their data, and have not handed it back to Consul".to_owned());
+            return Err("Quorate's servers have lost their data, and have not handed it back to Consul".into());
         }
         if new.phase != old.phase {
             match new.phase {
@@ -193,14 +194,12 @@ impl Follower {
         Ok(())
     }
 
-    async fn keep(&mut self, status: MigrationStatus) -> Result<(), String> {
+    async fn keep(&mut self, status: MigrationStatus) -> Result<(), MigrationError> {
         let lasting = |status: MigrationStatus| (status.phase.origin(), status.index_min);
         if let Some(directory) = self.directory.clone().filter(|_| lasting(status) != lasting(self.durable)) {
             let disk = self.host.disk.clone();
             let saved = self.host.offload(move || file::save(&*disk, &directory, status)).await;
-            saved
-                .ok_or("this agent is stopping")?
-                .map_err(|error| format!("writing to the data directory: {error}"))?;
+            saved.ok_or("this agent is stopping")?.map_err(MigrationError::Save)?;
         }
         if lasting(status) != lasting(self.durable) {
             self.rules.set_handed_back(HandedBack::of(status));

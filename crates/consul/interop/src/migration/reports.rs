@@ -16,6 +16,7 @@ use quorate_protocol::{NodeId, Presence, ReadError};
 use quorate_state::Phase;
 use tokio::time::{Instant, timeout};
 
+use crate::error::MigrationError;
 use crate::transport::ConsulListener;
 
 /// How long a report counts: somewhat longer than an agent's call may wait.
@@ -35,9 +36,9 @@ pub(super) async fn ask(
     server: &RaftMember,
     request: MigrationRequest,
     at_most: Duration,
-) -> Result<MigrationReply, String> {
+) -> Result<MigrationReply, MigrationError> {
     let reply = connections.call_extension(id, server, request.encode(), at_most).await;
-    MigrationReply::decode(&reply.map_err(|error| error.to_string())?).map_err(|error| error.to_string())
+    MigrationReply::decode(&reply.map_err(|error| error.to_string())?).map_err(|error| error.to_string().into())
 }
 
 /// Asks all other live servers at once, and returns the answers that arrive in time.

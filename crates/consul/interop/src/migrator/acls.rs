@@ -12,6 +12,7 @@ use quorate_state::FORMAT_BASELINE;
 use tokio::time::{Instant, timeout};
 
 use super::Migrator;
+use crate::error::MigrationError;
 
 /// How long a server may take to report its settings.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -21,7 +22,7 @@ type Settings = Option<bool>;
 
 impl Migrator {
     /// Fails unless all servers of both sides have the same settings as this one.
-    pub(super) async fn compare_acls(&self, consul: &[RaftPeer]) -> Result<(), String> {
+    pub(super) async fn compare_acls(&self, consul: &[RaftPeer]) -> Result<(), MigrationError> {
         let mut quorate = servers(&self.gossip).to_vec();
         quorate.retain(|server| server.presence == Presence::Alive && server.id != self.node.id());
         let theirs = join_all(consul.iter().map(|server| self.compare_with_consul(server)));
@@ -30,7 +31,7 @@ impl Migrator {
         theirs.into_iter().chain(ours).collect()
     }
 
-    async fn compare_with_consul(&self, server: &RaftPeer) -> Result<(), String> {
+    async fn compare_with_consul(&self, server: &RaftPeer) -> Result<(), MigrationError> {
         let asked = calls::resolve().via(|request| self.consul.ask(&self.consul_server(server.address), request));
         let reply = match timeout(TIMEOUT, asked).await {
             Ok(Ok(reply)) => Ok(reply),
@@ -43,7 +44,7 @@ impl Migrator {
         self.compare(&server.name, reply)
     }
 
-    async fn compare_with_quorate(&self, server: &Server) -> Result<(), String> {
+    async fn compare_with_quorate(&self, server: &Server) -> Result<(), MigrationError> {
         let deadline = Instant::now() + TIMEOUT;
         loop {
             match self.resolve_at(server).await {
@@ -64,11 +65,11 @@ impl Migrator {
     }
 
     /// `reply` is what a server says about the anonymous token.
-    fn compare(&self, name: &str, reply: Result<Holder, Refusal>) -> Result<(), String> {
+    fn compare(&self, name: &str, reply: Result<Holder, Refusal>) -> Result<(), MigrationError> {
         let there = match reply {
             Ok(holder) => Some(holder.allows_by_default),
             Err(Refusal::AclsDisabled) => None,
-            Err(error) => return Err(format!("{name} did not report its ACL settings: {error}")),
+            Err(error) => return Err(format!("{name} did not report its ACL settings: {error}").into()),
         };
         let here = self.node.acl().config().map(|config| config.default_policy == DefaultPolicy::Allow);
         if here == there {
@@ -77,7 +78,7 @@ impl Migrator {
         let own = self.node.name();
         let here = words(here);
         let there = words(there);
-        Err(format!("{name} has {there}, but {own} has {here}; give all servers the same acl settings"))
+        Err(format!("{name} has {there}, but {own} has {here}; give all servers the same acl settings").into())
     }
 }
 

@@ -9,6 +9,8 @@ use quorate_gossip::{Gossip, pool};
 use quorate_node::extension::collect_changes;
 use quorate_protocol::tags::{Member, Presence, ROLE, SERVER};
 
+use crate::error::MigrationError;
+
 /// Each member reserves a failed one's name for 30 s, from when it hears of the failure.
 const NAME_RESERVED_FOR: Duration = Duration::from_secs(35);
 
@@ -45,22 +47,22 @@ impl JoinCheck {
         }
     }
 
-    pub(crate) fn check(&self, server: &Member) -> Result<(), String> {
+    pub(crate) fn check(&self, server: &Member) -> Result<(), MigrationError> {
         let Member { name, address, .. } = server;
         if !(self.is_allowed)(address.ip()) {
-            return Err(format!("{name} at {address} is outside serf_lan_allowed_cidrs"));
+            return Err(format!("{name} at {address} is outside serf_lan_allowed_cidrs").into());
         }
         // Consul counts failed members too.
         let has_its_id = |it: &Member| it.id() == server.id() && it.name != *name && it.presence != Presence::Left;
         if let Some(owner) = self.gossip.members().iter().map(Member::from).find(has_its_id) {
-            return Err(format!("{name} has the node id of {}; give it a new one", owner.name));
+            return Err(format!("{name} has the node id of {}; give it a new one", owner.name).into());
         }
         self.check_name(server)
     }
 
-    fn check_name(&self, Member { name, address, .. }: &Member) -> Result<(), String> {
+    fn check_name(&self, Member { name, address, .. }: &Member) -> Result<(), MigrationError> {
         let former = match self.gossip.member(name) {
-            Some(it) if !it.is_gone() => return Err(format!("the name {name} is taken in this cluster")),
+            Some(it) if !it.is_gone() => return Err(format!("the name {name} is taken in this cluster").into()),
             Some(it) => Some((Member::from(&it), it.since)),
             None => self.pruned.load().iter().rfind(|(it, _)| it.name == *name).cloned(),
         };
@@ -69,7 +71,8 @@ impl JoinCheck {
             Some(rest) => Err(format!(
                 "the name {name} is reserved for a former member; wait {} s, or use a new node name",
                 rest.as_secs() + 1
-            )),
+            )
+            .into()),
             None => Ok(()),
         }
     }

@@ -9,6 +9,7 @@ use quorate_protocol::tags::Member;
 use tokio::time::{Instant, sleep};
 
 use super::Migrator;
+use crate::error::MigrationError;
 use crate::members::live_consul_members;
 use crate::wan::successors::{check_introduced, check_successor, witnesses};
 
@@ -18,7 +19,7 @@ const RETRY: Duration = Duration::from_millis(200);
 
 impl Migrator {
     /// Fails if one of the joins would.
-    pub(super) async fn check_joins(&self) -> Result<(), String> {
+    pub(super) async fn check_joins(&self) -> Result<(), MigrationError> {
         try_join_all(self.separate.iter().map(|server| self.check_lan_join(server))).await?;
         let Some(wan) = self.internals().wan().filter(|wan| wan.has_adapters()) else { return Ok(()) };
         if witnesses(wan).await?.is_empty() {
@@ -33,11 +34,13 @@ impl Migrator {
         Ok(())
     }
 
-    async fn check_lan_join(&self, server: &Member) -> Result<(), String> {
+    async fn check_lan_join(&self, server: &Member) -> Result<(), MigrationError> {
         self.join_check.as_ref().map_or(Ok(()), |join_check| join_check.check(server))?;
         let Member { name, address, .. } = server;
         let members = self.gossip.preview(*address).await;
-        members.map(drop).map_err(|problem| format!("{name} could not join the LAN pool at {address}: {problem}"))
+        members
+            .map(drop)
+            .map_err(|problem| format!("{name} could not join the LAN pool at {address}: {problem}").into())
     }
 
     /// Returns when both pools have Consul's servers.
@@ -52,12 +55,12 @@ impl Migrator {
         Ok(())
     }
 
-    async fn try_joins(&self) -> Result<(), String> {
+    async fn try_joins(&self) -> Result<(), MigrationError> {
         let joined = join_all(self.separate.iter().map(|server| self.gossip.join(server.address))).await;
         let joined = joined.into_iter().reduce(Result::or).transpose();
         joined.map_err(|error| format!("no agent knows its servers: {error}"))?;
         if let Some(server) = self.separate.iter().find(|server| !self.has_alive(server)) {
-            return Err(format!("{} is not in the LAN pool", server.name));
+            return Err(format!("{} is not in the LAN pool", server.name).into());
         }
         // Each server joins them to the WAN pool by itself.
         match self.internals().wan() {

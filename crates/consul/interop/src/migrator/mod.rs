@@ -28,6 +28,7 @@ use quorate_state::{Migration, MigrationStep, Operation, Phase, Response};
 
 pub(crate) use self::join_check::JoinCheck;
 use self::lock_delays::LastProbe;
+use crate::error::MigrationError;
 use crate::members::{consul_servers, live_consul_servers};
 use crate::migration::Reports;
 use crate::transport::ConsulTransport;
@@ -121,7 +122,9 @@ impl extension::Migrator for Migrator {
             match this.consul.examine(&this.consul_server(server), &this.caller, depth).await {
                 Finding::Running(mut view) if depth == Depth::Contents => {
                     view.replication_error = this.replication_error().await;
-                    this.check_fit(&view.peers).await.map_or_else(Finding::Unknown, |()| Finding::Running(view))
+                    this.check_fit(&view.peers)
+                        .await
+                        .map_or_else(|error| Finding::Unknown(error.to_string()), |()| Finding::Running(view))
                 }
                 finding => finding,
             }
@@ -206,7 +209,7 @@ impl Migrator {
         }
     }
 
-    async fn check_fit(&self, consul: &[RaftPeer]) -> Result<(), String> {
+    async fn check_fit(&self, consul: &[RaftPeer]) -> Result<(), MigrationError> {
         self.compare_acls(consul).await?;
         if self.record().status.phase.is_at_quorate() {
             self.check_joins().await?;

@@ -16,6 +16,7 @@ use quorate_state::{CheckStatus, MEMBERSHIP_CHECK, SERVER_SERVICE, State};
 use tokio::time::{Instant, sleep};
 
 use super::Migrator;
+use crate::error::MigrationError;
 
 /// Longer than gossip takes to notice that a host has died, in any pool.
 const DETECTION_MAX: Duration = Duration::from_mins(3);
@@ -61,14 +62,14 @@ impl Migrator {
         self.gossip.member(&member.name).is_some_and(|known| !known.is_gone() && known.address() == member.address)
     }
 
-    fn check_successor(&self, member: &Member) -> Result<(), String> {
+    fn check_successor(&self, member: &Member) -> Result<(), MigrationError> {
         let name = &member.name;
         let datacenter = self.node.datacenter();
         if member.consul_server().is_none()
             || member.datacenter() != datacenter
             || is_in_consuls_wan(name, &member.tags)
         {
-            return Err(format!("{name} is not a server of Consul in a LAN pool of {datacenter}"));
+            return Err(format!("{name} is not a server of Consul in a LAN pool of {datacenter}").into());
         }
         Ok(())
     }

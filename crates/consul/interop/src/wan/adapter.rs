@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorate_gossip::NotAdmitted;
 use quorate_node::extension::{Adapter, Link, Resolution, SendError, Store};
 use quorate_protocol::tags::{Member, check_build};
 use quorate_protocol::{BoxFuture, Caller, Refusal, Reply, Request};
@@ -18,7 +19,7 @@ pub(super) struct ConsulDatacenter {
 }
 
 impl Adapter for ConsulDatacenter {
-    fn check(&self, server: &Member) -> Result<(), String> {
+    fn check(&self, server: &Member) -> Result<(), NotAdmitted> {
         check_build(&server.name, &server.tags)
     }
 

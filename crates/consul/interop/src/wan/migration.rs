@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures_util::future::{join_all, select_ok};
 use quorate_base::Host;
 use quorate_gossip::pool::Candidate;
-use quorate_gossip::{Gossip, Owner, Settings, StartError};
+use quorate_gossip::{Gossip, NotAdmitted, Owner, Settings, StartError};
 use quorate_node::Wan;
 use quorate_node::extension::{Participant, Store};
 use quorate_protocol::tags::{Member, ROLE};
@@ -19,6 +19,7 @@ use tokio::time::sleep;
 use super::MixedWan;
 use super::replaced::{dismiss_stopped, local_consul_servers};
 use super::successors::{check_introduced, witnesses};
+use crate::error::MigrationError;
 use crate::members::live_consul_members;
 
 /// How often a waiting server looks at the pool.
@@ -34,8 +35,8 @@ const INTRODUCTION_PAUSE_MAX: Duration = Duration::from_secs(3);
 struct Closed;
 
 impl Owner for Closed {
-    fn admit(&self, _: Candidate<'_>) -> Result<(), String> {
-        Err("this server stays out of the WAN pool until quorate migrate switch".to_owned())
+    fn admit(&self, _: Candidate<'_>) -> Result<(), NotAdmitted> {
+        Err("this server stays out of the WAN pool until quorate migrate switch".into())
     }
 }
 
@@ -118,14 +119,14 @@ impl MixedWan {
         let mut pause = RETRY;
         while let Err(problem) = self.try_to_introduce(wan, lan).await {
             if pause == INTRODUCTION_PAUSE_MAX {
-                tracing::error!(problem, "other datacenters can't reach this one; run quorate migrate back again");
+                tracing::error!(%problem, "other datacenters can't reach this one; run quorate migrate back again");
             }
             sleep(pause).await;
             pause = INTRODUCTION_PAUSE_MAX.min(pause + RETRY);
         }
     }
 
-    async fn try_to_introduce(&self, wan: &Wan, lan: &Gossip) -> Result<(), String> {
+    async fn try_to_introduce(&self, wan: &Wan, lan: &Gossip) -> Result<(), MigrationError> {
         let others: Vec<_> = witnesses(wan).await?.into_iter().map(|witness| witness.address).collect();
         if others.is_empty() {
             return Ok(());

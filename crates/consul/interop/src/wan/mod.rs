@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_base::Host;
-use quorate_gossip::{Gossip, Owner, Settings, StartError};
+use quorate_gossip::{Gossip, NotAdmitted, Owner, Settings, StartError};
 use quorate_node::extension::{Adapter, Participant, WanExtension};
 use quorate_protocol::BoxFuture;
 use quorate_protocol::tags::{Tags, open_to_consul};
@@ -54,13 +54,14 @@ impl MixedWan {
 }
 
 impl WanExtension for MixedWan {
-    fn admit(&self, datacenter: &str) -> Result<(), String> {
+    fn admit(&self, datacenter: &str) -> Result<(), NotAdmitted> {
         if datacenter != self.datacenter || self.may_go_back() {
             return Ok(());
         }
         Err(format!(
             "Consul's datacenter has the same name as this one, {datacenter:?}; to replace it, see quorate migrate"
-        ))
+        )
+        .into())
     }
 
     fn adapter(&self, datacenter: &str) -> Arc<dyn Adapter> {

@@ -11,6 +11,7 @@ use quorate_protocol::tags::Member;
 use tokio::time::timeout;
 
 use super::stand_in;
+use crate::error::MigrationError;
 use crate::members::live_consul_members;
 
 /// How long a server may take to list its pool.
@@ -27,13 +28,13 @@ pub(crate) struct Witness {
 }
 
 /// Fails if the server with this gossip address could not be joined.
-pub(crate) async fn check_successor(wan: &Wan, address: SocketAddr) -> Result<(), String> {
+pub(crate) async fn check_successor(wan: &Wan, address: SocketAddr) -> Result<(), MigrationError> {
     let (_, members) = look_at(wan, address).await?;
-    members.iter().try_for_each(|member| wan.rules.admit(member.candidate()))
+    Ok(members.iter().try_for_each(|member| wan.rules.admit(member.candidate()))?)
 }
 
 /// Fails unless each datacenter that answers lists all of Consul's servers in this LAN pool.
-pub(crate) async fn check_introduced(wan: &Wan, lan: &Gossip) -> Result<(), String> {
+pub(crate) async fn check_introduced(wan: &Wan, lan: &Gossip) -> Result<(), MigrationError> {
     let servers = live_consul_members(lan);
     for Witness { datacenter, members, .. } in witnesses(wan).await? {
         let is_listed = |server: &Member| {
@@ -41,21 +42,21 @@ pub(crate) async fn check_introduced(wan: &Wan, lan: &Gossip) -> Result<(), Stri
             members.len() >= SAMPLE || members.iter().any(|it| *it.name == *name)
         };
         if servers.is_empty() || !servers.iter().all(is_listed) {
-            return Err(format!("{datacenter} does not list Consul's servers in the WAN pool"));
+            return Err(format!("{datacenter} does not list Consul's servers in the WAN pool").into());
         }
     }
     Ok(())
 }
 
 /// One for each datacenter that answers. Fails if there are other datacenters, and none does.
-pub(crate) async fn witnesses(wan: &Wan) -> Result<Vec<Witness>, String> {
+pub(crate) async fn witnesses(wan: &Wan) -> Result<Vec<Witness>, MigrationError> {
     let mut datacenters: BTreeMap<String, Vec<SocketAddr>> = BTreeMap::new();
     for member in wan.remote_members().filter(|it| it.name != stand_in::name(it.datacenter())) {
         datacenters.entry(member.datacenter().to_owned()).or_default().push(member.address);
     }
     let answers = join_all(datacenters.into_iter().map(|(name, servers)| witness(wan, name, servers))).await;
     if !answers.is_empty() && answers.iter().all(Option::is_none) {
-        return Err("no other datacenter answers in the WAN pool; force-leave the servers that are gone".to_owned());
+        return Err("no other datacenter answers in the WAN pool; force-leave the servers that are gone".into());
     }
     Ok(answers.into_iter().flatten().collect())
 }
@@ -66,7 +67,7 @@ async fn witness(wan: &Wan, datacenter: String, servers: Vec<SocketAddr>) -> Opt
     Some(Witness { datacenter, address, members })
 }
 
-async fn look_at(wan: &Wan, address: SocketAddr) -> Result<(SocketAddr, Vec<Previewed>), String> {
+async fn look_at(wan: &Wan, address: SocketAddr) -> Result<(SocketAddr, Vec<Previewed>), MigrationError> {
     let gossip = wan.gossip();
     let answer = timeout(TIMEOUT, gossip.preview(address)).await;
     let members = answer.map_err(|_| format!("no answer within {TIMEOUT:?}"))?;

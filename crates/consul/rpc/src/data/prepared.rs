@@ -113,7 +113,7 @@ pub(super) async fn delete(call: &Call, id: Uuid) -> Result<Response, Error> {
 }
 
 fn checked(call: &Call, query: &PreparedQuery) -> Result<Json, Refusal> {
-    releases::checked(&releases::QUERY, query_fields(query), call.version()).map_err(Refusal::Rejected)
+    releases::checked(&releases::QUERY, query_fields(query), call.version()).map_err(Refusal::rejected)
 }
 
 async fn apply(call: &Call, verb: &str, query: Json) -> Result<Uuid, Error> {

@@ -1,6 +1,7 @@
 //! Writes to the catalog.
 
 use quorate_archive::structs::{check_fields, node_fields, service_fields};
+use quorate_protocol::InvalidRequest;
 use quorate_state::{Check, Deregistration, Node, Refusal, Registration, Response, Service};
 use serde_json::{Value as Json, json};
 
@@ -18,7 +19,7 @@ pub(super) async fn register(call: &Call, registration: &Registration) -> Result
     let refused = |reason| Ok(Response::Refused(Refusal::Invalid(reason)));
     let arguments = match arguments(call, registration) {
         Ok(arguments) => arguments,
-        Err(reason) => return refused(reason),
+        Err(InvalidRequest(reason)) => return refused(reason),
     };
     match call.write("Catalog.Register", arguments).await {
         Ok(_) => Ok(Response::Done),
@@ -33,7 +34,7 @@ pub(super) fn is_invalid(reason: &str) -> bool {
     is_list || INVALID.iter().any(|start| reason.starts_with(start))
 }
 
-fn arguments(call: &Call, registration: &Registration) -> Result<Fields, String> {
+fn arguments(call: &Call, registration: &Registration) -> Result<Fields, InvalidRequest> {
     let checks: Result<Vec<_>, _> = registration.checks.iter().map(|it| check(call, it)).collect();
     Ok(Fields::new()
         .with_all(&node(call, &registration.node)?)
@@ -53,15 +54,15 @@ pub(super) async fn deregister(call: &Call, what: &Deregistration) -> Result<Res
     }
 }
 
-pub(super) fn node(call: &Call, node: &Node) -> Result<Json, String> {
+pub(super) fn node(call: &Call, node: &Node) -> Result<Json, InvalidRequest> {
     releases::checked(&releases::NODE, to_write(node_fields(node, call.datacenter())), call.version())
 }
 
-pub(super) fn service(call: &Call, service: &Service) -> Result<Json, String> {
+pub(super) fn service(call: &Call, service: &Service) -> Result<Json, InvalidRequest> {
     releases::checked(&releases::SERVICE, to_write(service_fields(service)), call.version())
 }
 
-pub(super) fn check(call: &Call, check: &Check) -> Result<Json, String> {
+pub(super) fn check(call: &Call, check: &Check) -> Result<Json, InvalidRequest> {
     releases::checked(&releases::CHECK, to_write(check_fields(check)), call.version())
 }
 

@@ -5,17 +5,19 @@
 
 use quorate_archive::releases::NewFields;
 pub(super) use quorate_archive::releases::{CHECK, NODE, QUERY, SERVICE};
+use quorate_protocol::InvalidRequest;
 use serde_json::Value as Json;
 
 use crate::call::Call;
 
 /// The entry, or the reason why a server of this version can't store all of it.
-pub(super) fn checked(fields: &NewFields, entry: Json, [major, minor, _]: [u32; 3]) -> Result<Json, String> {
+pub(super) fn checked(fields: &NewFields, entry: Json, [major, minor, _]: [u32; 3]) -> Result<Json, InvalidRequest> {
     let dropped = fields.dropped_by([major, minor], &entry).next();
     match dropped {
         Some(path) => Err(format!(
             "{path} needs Quorate's servers or a newer Consul; this agent uses servers of Consul {major}.{minor}"
-        )),
+        )
+        .into()),
         None => Ok(entry),
     }
 }

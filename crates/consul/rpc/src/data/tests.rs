@@ -55,7 +55,11 @@ fn a_field_that_the_server_would_drop_is_refused() {
     assert!(releases::checked(&releases::SERVICE, proxy(""), [1, 8, 7]).is_ok());
     assert!(releases::checked(&releases::SERVICE, proxy("other"), [1, 13, 0]).is_ok());
     let reason = releases::checked(&releases::SERVICE, proxy("other"), [1, 12, 9]).unwrap_err();
-    assert!(reason.starts_with("Proxy.Upstreams.DestinationPeer needs") && reason.ends_with("Consul 1.12"), "{reason}");
+    assert!(
+        reason.to_string().starts_with("Proxy.Upstreams.DestinationPeer needs")
+            && reason.to_string().ends_with("Consul 1.12"),
+        "{reason}"
+    );
 }
 
 #[test]

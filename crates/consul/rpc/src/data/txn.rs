@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use quorate_archive::structs::{field, given, read_key, read_service};
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Refusal, Reply, Txn, TxnAnswer};
+use quorate_protocol::{InvalidRequest, Refusal, Reply, Txn, TxnAnswer};
 use quorate_state::{CatalogVerb, Response, TxnError, TxnOperation, TxnResult, ValueShown};
 use serde_json::Value as Json;
 
@@ -29,7 +29,7 @@ pub(super) async fn apply(call: &Call, steps: &[TxnOperation]) -> Result<Respons
 }
 
 async fn send(call: &Call, txn: &Txn) -> Result<TxnAnswer, Error> {
-    let arguments = Fields::new().with("Ops", steps(call, txn).map_err(Refusal::Rejected)?);
+    let arguments = Fields::new().with("Ops", steps(call, txn).map_err(Refusal::rejected)?);
     let returned = match txn.writes {
         true => call.write("Txn.Apply", arguments).await?,
         false => call.query("Txn.Read", arguments, txn.consistency, None).await?,
@@ -43,7 +43,7 @@ async fn send(call: &Call, txn: &Txn) -> Result<TxnAnswer, Error> {
     Ok(answer)
 }
 
-fn steps(call: &Call, txn: &Txn) -> Result<Vec<Fields>, String> {
+fn steps(call: &Call, txn: &Txn) -> Result<Vec<Fields>, InvalidRequest> {
     let mut steps = txn.operations.iter().map(|it| step(call, it)).collect::<Result<Vec<_>, _>>()?;
     // A step without a key fails before any step is tried.
     let mut invalid = Vec::from_iter(txn.incomplete.iter().map(|error| (error.operation, "")));
@@ -55,7 +55,7 @@ fn steps(call: &Call, txn: &Txn) -> Result<Vec<Fields>, String> {
     Ok(steps)
 }
 
-fn step(call: &Call, operation: &TxnOperation) -> Result<Fields, String> {
+fn step(call: &Call, operation: &TxnOperation) -> Result<Fields, InvalidRequest> {
     Ok(match operation {
         TxnOperation::Key(operation) => key_step(keys::verb_and_entry(operation)),
         TxnOperation::Node(verb, node) => {

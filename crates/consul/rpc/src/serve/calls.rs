@@ -33,8 +33,13 @@ pub(super) enum Scope {
     Enrolment,
 }
 
+/// The error of a call in the words that Consul's agents act on.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+struct CallFailure(String);
+
 /// A result, with its own charge if it is long; or the text of an error.
-type Concluded = Result<(Output, Option<Charge>), String>;
+type Concluded = Result<(Output, Option<Charge>), CallFailure>;
 
 pub(super) async fn answer(peer: &Arc<ConsulPeer>, scope: Scope, request: Result<Request, Unread>) -> Answer {
     let request = match request {
@@ -45,7 +50,7 @@ pub(super) async fn answer(peer: &Arc<ConsulPeer>, scope: Scope, request: Result
         Ok((header, arguments)) => {
             let name = format!("{:.NAME_CHARACTERS_MAX$}", field(&header, "ServiceMethod").text());
             let concluded = contain(pin!(run(peer, scope, &name, &arguments))).await;
-            let concluded = concluded.unwrap_or_else(|panicked| Err(panicked.to_string()));
+            let concluded = concluded.unwrap_or_else(|panicked| Err(CallFailure(panicked.to_string())));
             encode(peer, &name, field(&header, "Seq").unsigned(), concluded)
         }
         Err(unread) => refuse(peer, unread),
@@ -57,7 +62,7 @@ pub(super) async fn answer(peer: &Arc<ConsulPeer>, scope: Scope, request: Result
 fn refuse(peer: &ConsulPeer, unread: Unread) -> Answer {
     peer.warn(&unread);
     let text = if let Unread::NoRoom(no_room) = unread { refusal::text(&no_room.into()) } else { unread.to_string() };
-    encode(peer, "", 0, Err(text))
+    encode(peer, "", 0, Err(CallFailure(text)))
 }
 
 async fn run(peer: &Arc<ConsulPeer>, scope: Scope, name: &str, arguments: &Value<'_>) -> Concluded {
@@ -68,10 +73,10 @@ async fn run(peer: &Arc<ConsulPeer>, scope: Scope, name: &str, arguments: &Value
         }
     };
     let admitted = admit(peer, scope, name, arguments).await.inspect_err(count);
-    let (method, context) = admitted.map_err(|refusal| refusal::text(&refusal))?;
+    let (method, context) = admitted.map_err(|refusal| CallFailure(refusal::text(&refusal)))?;
     let outcome = (method.handler)(&context, arguments).await.inspect_err(count);
     let text = if context.may_have_written() { refusal::text_after_write } else { refusal::text };
-    outcome.and_then(|output| charged(peer, output)).map_err(|refusal| text(&refusal))
+    outcome.and_then(|output| charged(peer, output)).map_err(|refusal| CallFailure(text(&refusal)))
 }
 
 async fn admit(
@@ -110,8 +115,8 @@ fn encode(peer: &ConsulPeer, method: &str, sequence: u64, concluded: Concluded) 
     let (error, (output, charge)) = match concluded {
         Ok(result) => (String::new(), result),
         // An empty text would mean success.
-        Err(text) if text.is_empty() => ("the request failed".to_owned(), (Output::empty(), None)),
-        Err(text) => (format!("{text:.ERROR_CHARACTERS_MAX$}"), (Output::empty(), None)),
+        Err(CallFailure(text)) if text.is_empty() => ("the request failed".to_owned(), (Output::empty(), None)),
+        Err(CallFailure(text)) => (format!("{text:.ERROR_CHARACTERS_MAX$}"), (Output::empty(), None)),
     };
     if !error.is_empty() {
         peer.shared.calls_failed.increment();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_api as api;
 use quorate_mesh::{parts, services};
-use quorate_protocol::validate;
+use quorate_protocol::{InvalidRequest, validate};
 use quorate_state as state;
 use quorate_state::{CheckStatus, Stamp};
 use serde::de::DeserializeOwned;
@@ -43,7 +43,7 @@ pub(super) fn registration(body: api::Registration) -> Result<state::Registratio
     service.iter().try_for_each(check_usable).map_err(Refused::bad_request)?;
     service.iter().try_for_each(validate_service).map_err(Refused::internal)?;
     for definition in body.check.iter().chain(&body.checks).filter_map(|check| check.definition.part().ok()) {
-        quorate_agent::validate_for_catalog(definition).map_err(|error| Refused::bad_request(error.0))?;
+        quorate_agent::validate_for_catalog(definition).map_err(Refused::bad_request)?;
     }
     let checks = body.check.into_iter().chain(body.checks);
     let checks = checks.map(|body| check(body).map(state::Check::with_kind)).collect::<Result<Vec<_>, _>>()?;
@@ -64,17 +64,17 @@ fn check_ids(checks: &[state::Check]) -> Result<(), Refused> {
 }
 
 /// Refuses a new service that nobody could find or reach.
-pub(super) fn check_usable(service: &state::Service) -> Result<(), String> {
+pub(super) fn check_usable(service: &state::Service) -> Result<(), InvalidRequest> {
     // The state refuses an id without a name, in Consul's words.
     if service.id.is_empty() && service.name.trim().is_empty() {
-        return Err("The service needs a name, in Service.Service".to_owned());
+        return Err("The service needs a name, in Service.Service".into());
     }
     let ports = service.tagged_addresses.values().map(|tagged| tagged.port).chain([service.port]);
-    validate::kind_and_ports(&service.kind, ports).map_err(|error| error.to_string())
+    validate::kind_and_ports(&service.kind, ports).map_err(|error| error.to_string().into())
 }
 
 /// Refuses a service that contradicts itself.
-pub(super) fn validate_service(service: &state::Service) -> Result<(), String> {
+pub(super) fn validate_service(service: &state::Service) -> Result<(), InvalidRequest> {
     let ports = parts::shown(&service.ports).part().map_err(|error| error.to_string())?;
     api::ServicePort::check(&ports).map_err(|error| error.to_string())?;
     parts::check_settings(service).map_err(|error| error.to_string())?;

@@ -211,8 +211,8 @@ fn service_operation(wanted: api::txn::TxnService) -> Result<TxnOperation, Inval
     let verb = validate::catalog_verb("Service", verb_at(&wanted.verb, index), index)?;
     let service = quorate_mesh::services::from_registration(&wanted.node, wanted.service.into_node_service());
     if matches!(verb, CatalogVerb::Set | CatalogVerb::Cas(_)) {
-        registration::check_usable(&service).map_err(InvalidStep::Incomplete)?;
-        registration::validate_service(&service).map_err(InvalidStep::Incomplete)?;
+        registration::check_usable(&service).map_err(|error| InvalidStep::Incomplete(error.0))?;
+        registration::validate_service(&service).map_err(|error| InvalidStep::Incomplete(error.0))?;
     }
     Ok(TxnOperation::Service(verb, Box::new(service)))
 }

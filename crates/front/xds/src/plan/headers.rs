@@ -4,6 +4,8 @@ use quorate_mesh::Tree as _;
 use quorate_mesh::model::HeaderEdits;
 use serde_json::{Value, json};
 
+use crate::error::InvalidResource;
+
 /// Envoy's variables that a value may use. Others, such as `ENVIRONMENT`, could send the caller's secrets to the service.
 const VARIABLES: [&str; 27] = [
     "CONNECTION_ID",
@@ -42,7 +44,7 @@ pub(super) fn with_edits(
     mut message: Value,
     request: Option<&HeaderEdits>,
     response: Option<&HeaderEdits>,
-) -> Result<Value, String> {
+) -> Result<Value, InvalidResource> {
     for (edits, direction) in [(request, "request"), (response, "response")] {
         let Some(HeaderEdits { add, set, remove }) = edits else { continue };
         let mut added = Vec::new();
@@ -53,7 +55,7 @@ pub(super) fn with_edits(
             }
         }
         if added.len() > EDITS_MAX {
-            return Err(format!("it adds more than {EDITS_MAX} headers"));
+            return Err(format!("it adds more than {EDITS_MAX} headers").into());
         }
         message.fill(&format!("{direction}_headers_to_add"), added.into());
         let removed = remove.iter().map(|name| editable(name)).collect::<Result<_, _>>()?;
@@ -62,11 +64,11 @@ pub(super) fn with_edits(
     Ok(message)
 }
 
-fn editable(name: &str) -> Result<&str, String> {
+fn editable(name: &str) -> Result<&str, InvalidResource> {
     if is_name(name) && !name.eq_ignore_ascii_case("host") {
         Ok(name)
     } else {
-        Err(format!("Envoy can't edit the header {name:?}"))
+        Err(format!("Envoy can't edit the header {name:?}").into())
     }
 }
 

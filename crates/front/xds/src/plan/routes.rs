@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::intentions::string_matcher;
 use super::{Planner, chain, duration, headers, milliseconds, with};
+use crate::error::InvalidResource;
 
 /// Envoy's limits on the name of a query parameter, and on the value of a header.
 const NAME_BYTES_MAX: usize = 1_024;
@@ -48,7 +49,7 @@ pub(super) fn of_chain(planner: &mut Planner<'_>, chain: &Chain) -> Value {
     routes.into_iter().filter_map(|route| route.map_err(&mut report).ok()).collect()
 }
 
-fn route(chain: &Chain, node: &Node, definition: &Route) -> Result<Value, String> {
+fn route(chain: &Chain, node: &Node, definition: &Route) -> Result<Value, InvalidResource> {
     let destination = &definition.destination.clone().unwrap_or_default();
     let action = to_destination(action(chain, node)?, destination);
     let route = json!({"match": condition(&definition.http().cloned().unwrap_or_default())?, "route": action});
@@ -58,19 +59,20 @@ fn route(chain: &Chain, node: &Node, definition: &Route) -> Result<Value, String
 }
 
 /// Checks all texts in a part of a route for what Envoy allows in headers.
-fn check_texts(field: &str, part: &Value) -> Result<(), String> {
+fn check_texts(field: &str, part: &Value) -> Result<(), InvalidResource> {
     let bytes = if ["name", "key", "header_name"].contains(&field) { 1..=NAME_BYTES_MAX } else { 0..=TEXT_BYTES_MAX };
     match part {
         Value::String(text) if !bytes.contains(&text.len()) || text.contains(['\0', '\n', '\r']) => {
-            Err(format!("its {field} {:?} is empty, too long, or has a line break", format!("{text:.32}")))
+            Err(format!("its {field} {:?} is empty, too long, or has a line break", format!("{text:.32}")).into())
         }
         Value::Array(items) => items.iter().try_for_each(|item| check_texts(field, item)),
         _ => part.pairs().try_for_each(|(field, value)| check_texts(field, value)),
     }
 }
 
-fn condition(http: &HttpMatch) -> Result<Value, String> {
-    let checked = |test: Option<Test>| test.map(|it| it.check().map(|()| it)).transpose().map_err(|it| it.to_string());
+fn condition(http: &HttpMatch) -> Result<Value, InvalidResource> {
+    let checked =
+        |test: Option<Test>| test.map(|it| it.check().map(|()| it)).transpose().map_err(InvalidResource::Flaw);
     let mut condition = path_matcher(checked(http.path_with_case())?.as_ref());
     let named = |name: &str, test, is_inverted| checked(test).map(|it| named_matcher(name, it.as_ref(), is_inverted));
     let headers = http.headers.iter().map(|it| named(&it.name, it.test(), it.invert));
@@ -104,7 +106,7 @@ pub(super) fn named_matcher(name: &str, test: Option<&Test>, is_inverted: bool) 
 }
 
 /// Sends requests to a resolver or a splitter.
-fn action(chain: &Chain, node: &Node) -> Result<Value, String> {
+fn action(chain: &Chain, node: &Node) -> Result<Value, InvalidResource> {
     let cluster = |node: &Node| chain::cluster(chain, node.resolver.as_ref().map_or("", |it| &it.target));
     let timeout = |node: &Node| node.resolver.as_ref().map(|it| it.request_timeout).filter(|it| !it.is_zero());
     let (mut action, timeout) = if node.resolver.is_some() {

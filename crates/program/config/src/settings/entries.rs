@@ -65,7 +65,7 @@ impl Resolver<'_> {
                     entries.push(entry);
                 }
                 Err(error) => {
-                    let error = error.split_whitespace().collect::<Vec<_>>().join(" ");
+                    let error = error.to_string().split_whitespace().collect::<Vec<_>>().join(" ");
                     self.report(BOOTSTRAP, format_args!("entry {}: {error}", at + 1));
                 }
             }

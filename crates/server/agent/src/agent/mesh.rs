@@ -24,7 +24,7 @@ impl Agent {
         self.look(|machine| self.may_register_service(machine, parent))?;
         let error = |refusal: Refusal| match refusal {
             Refusal::Denied(denial) => AgentError::Denied(denial.to_string()),
-            Refusal::ConnectDisabled => DefinitionError(format!("Connect.SidecarService: {NO_MESH}")).into(),
+            Refusal::ConnectDisabled => DefinitionError::Other(format!("Connect.SidecarService: {NO_MESH}")).into(),
             _ => AgentError::Servers(refusal.to_string()),
         };
         self.find_mesh().await.map_err(error)?;

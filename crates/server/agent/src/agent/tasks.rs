@@ -146,7 +146,7 @@ impl Agent {
         if !self.look(Machine::is_retrying) {
             return None;
         }
-        self.inner.catalog.view(&self.inner.node_name).await.err()
+        self.inner.catalog.view(&self.inner.node_name).await.err().map(|error| error.to_string())
     }
 
     async fn compare(&self, extent: Extent) {
@@ -159,8 +159,8 @@ impl Agent {
                 });
             }
             Err(reason) => {
-                tracing::debug!(reason, "reading the catalog failed and will be retried");
-                self.act(|machine, now| machine.comparison_failed(now, extent, &reason));
+                tracing::debug!(%reason, "reading the catalog failed and will be retried");
+                self.act(|machine, now| machine.comparison_failed(now, extent, &reason.to_string()));
             }
         }
     }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use quorate_api::check::CheckDefinition as CatalogDefinition;
 use quorate_api::{AgentCheckDefinition, ServiceDefinition};
 
-use super::{checks_of, id_of, wrong};
+use super::{checks_of, id_of};
 use crate::error::DefinitionError;
 
 /// Why a check would not do what it says.
@@ -92,7 +92,7 @@ pub fn validate_for_catalog(definition: CatalogDefinition) -> Result<(), Definit
 
 impl From<Ineffective> for DefinitionError {
     fn from(problem: Ineffective) -> Self {
-        wrong(format!("Invalid check: {problem}"))
+        Self::Check(problem.to_string())
     }
 }
 

@@ -7,7 +7,6 @@ use quorate_api as api;
 use quorate_api::proxy::{ConnectProxy, Expose, Upstream};
 use quorate_protocol::validate;
 
-use super::wrong;
 use crate::error::DefinitionError;
 
 /// Fills in the type of upstreams, and refuses errors.
@@ -23,7 +22,7 @@ pub(super) fn complete(
     if let Some(sidecar) = sidecar {
         add_of_sidecar(&body.kind, sidecar, &mut errors);
     }
-    validate::no_errors(&errors).map_err(|list| wrong(format!("Validation failed: {list}")))?;
+    validate::no_errors(&errors).map_err(|list| DefinitionError::Mesh(list.to_string()))?;
     body.proxy = api::Kept::new(&proxy)?;
     Ok(())
 }

@@ -14,13 +14,6 @@ const LOOPBACK: &str = "127.0.0.1";
 /// How often the default check connects to the proxy, as in Consul.
 const CHECK_INTERVAL: GoDuration = GoDuration(10 * GoDuration::SECOND.0);
 
-/// The beginnings of errors, and what Consul says instead if they are about a sidecar.
-const REWORDED: [(&str, &str); 3] = [
-    ("Invalid check: ", "Invalid check in sidecar_service: "),
-    ("Invalid Service Meta: ", "Invalid SidecarService: "),
-    ("Validation failed: ", "Failed Validation: "),
-];
-
 /// Removes the sidecar from a service, and returns it as it was given.
 pub(crate) fn take(body: &mut api::ServiceDefinition) -> Result<Option<api::ServiceDefinition>, DefinitionError> {
     let mut connect = body.connect.part()?;
@@ -112,6 +105,12 @@ fn fill(text: &mut String, default: &str) {
     }
 }
 
-fn reworded(DefinitionError(text): DefinitionError) -> DefinitionError {
-    wrong(REWORDED.iter().find_map(|(old, new)| Some(format!("{new}{}", text.strip_prefix(old)?))).unwrap_or(text))
+/// Consul words these errors differently if they are about a sidecar.
+fn reworded(error: DefinitionError) -> DefinitionError {
+    match error {
+        DefinitionError::Check(problem) => wrong(format!("Invalid check in sidecar_service: {problem}")),
+        DefinitionError::Meta(problem) => wrong(format!("Invalid SidecarService: {problem}")),
+        DefinitionError::Mesh(problem) => wrong(format!("Failed Validation: {problem}")),
+        DefinitionError::Other(_) => error,
+    }
 }

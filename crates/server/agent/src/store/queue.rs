@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
@@ -31,13 +31,22 @@ pub(super) enum Durability {
     Kill,
 }
 
+/// Why a file was not written. All who wait for the file share it.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum SaveError {
+    #[error(transparent)]
+    Write(Arc<io::Error>),
+    #[error("the agent has stopped")]
+    Stopped,
+}
+
 /// The outcome of a write: an error says why it failed.
-pub(crate) struct Receipt(oneshot::Receiver<Result<(), String>>);
+pub(crate) struct Receipt(oneshot::Receiver<Result<(), SaveError>>);
 
 impl Receipt {
     /// Waits for the outcome.
-    pub(crate) async fn received(self) -> Result<(), String> {
-        self.0.await.unwrap_or_else(|_| Err("the agent has stopped".to_owned()))
+    pub(crate) async fn received(self) -> Result<(), SaveError> {
+        self.0.await.unwrap_or(Err(SaveError::Stopped))
     }
 }
 
@@ -67,7 +76,7 @@ struct Waiting {
 struct Write {
     /// The new content; `None` removes the file.
     content: Option<Vec<u8>>,
-    waiters: Vec<oneshot::Sender<Result<(), String>>>,
+    waiters: Vec<oneshot::Sender<Result<(), SaveError>>>,
 }
 
 type Batch = Vec<(String, Write)>;
@@ -136,7 +145,7 @@ impl Queue {
         let mut failed = 0;
         let mut waiting = self.waiting();
         for (name, write, outcome) in written {
-            let outcome = outcome.map_err(|error| error.to_string());
+            let outcome = outcome.map_err(|error| SaveError::Write(Arc::new(error)));
             for waiter in write.waiters {
                 // Not every request waits.
                 let _ = waiter.send(outcome.clone());
@@ -149,7 +158,7 @@ impl Queue {
             }
         }
         if let Some(error) = first_error {
-            tracing::error!(failed, error, "can't write the agent's files; will retry");
+            tracing::error!(failed, %error, "can't write the agent's files; will retry");
         }
         let attempted = waiting.order.keys().next().map_or(waiting.requested, |next| next - 1);
         self.attempted.send_replace(attempted);
@@ -161,7 +170,7 @@ impl Queue {
 }
 
 impl Waiting {
-    fn put(&mut self, name: String, content: Option<Vec<u8>>, waiter: Option<oneshot::Sender<Result<(), String>>>) {
+    fn put(&mut self, name: String, content: Option<Vec<u8>>, waiter: Option<oneshot::Sender<Result<(), SaveError>>>) {
         self.requested += 1;
         match self.files.get_mut(&name) {
             Some(write) => {

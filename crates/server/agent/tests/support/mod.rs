@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use quorate_agent::catalog::{AliasView, BoxFuture, Catalog};
+use quorate_agent::catalog::{AliasView, BoxFuture, Catalog, CatalogError};
 use quorate_agent::machine::{DefaultsQuery, NodeView, Outcome, Step, Writer};
 use quorate_agent::{Alias, CheckDefinition};
 use quorate_api::{AgentCheckDefinition, ServiceDefinition, go_json};
@@ -106,11 +106,11 @@ impl Memory {
 }
 
 impl Catalog for Memory {
-    fn view(&self, _: &str) -> BoxFuture<Result<NodeView, String>> {
+    fn view(&self, _: &str) -> BoxFuture<Result<NodeView, CatalogError>> {
         let mut held = self.held.lock().expect("no test panics with it");
         held.views += 1;
         let view = match held.is_away {
-            true => Err("it is away".to_owned()),
+            true => Err(Refusal::Failed("it is away".to_owned()).into()),
             false => Ok(NodeView {
                 ignores_methods: false,
                 is_too_large: false,
@@ -150,20 +150,20 @@ impl Catalog for Memory {
         Box::pin(std::future::ready(outcome))
     }
 
-    fn changed(&self, _: &str, seen: Index) -> BoxFuture<Result<Index, String>> {
+    fn changed(&self, _: &str, seen: Index) -> BoxFuture<Result<Index, CatalogError>> {
         let mut changed = self.changed.subscribe();
-        Box::pin(
-            async move { changed.wait_for(|index| *index > seen).await.map(|index| *index).map_err(|_| "gone".into()) },
-        )
+        Box::pin(async move {
+            changed.wait_for(|index| *index > seen).await.map(|index| *index).map_err(|_| Refusal::stopping().into())
+        })
     }
 
-    fn restored(&self, seen: Index) -> BoxFuture<Result<Index, String>> {
+    fn restored(&self, seen: Index) -> BoxFuture<Result<Index, CatalogError>> {
         let catalog = self.clone();
         let mut changed = self.changed.subscribe();
         Box::pin(async move {
             let index = || catalog.look(|held| held.restores + 1);
             while index() <= seen {
-                changed.changed().await.map_err(|_| "gone")?;
+                changed.changed().await.map_err(|_| Refusal::stopping())?;
             }
             Ok(index())
         })
@@ -176,7 +176,7 @@ impl Catalog for Memory {
     fn defaults(&self, _: &DefaultsQuery, seen: Index) -> BoxFuture<Result<(Index, Arc<str>), Refusal>> {
         let catalog = self.clone();
         Box::pin(async move {
-            let index = catalog.changed("", seen).await.map_err(Refusal::Failed)?;
+            let index = catalog.changed("", seen).await.map_err(|error| Refusal::Failed(error.to_string()))?;
             catalog.look(|held| if held.is_away { Err(Refusal::stopping()) } else { Ok((index, held.defaults.into())) })
         })
     }
@@ -185,7 +185,7 @@ impl Catalog for Memory {
         Box::pin(std::future::ready(Err(Refusal::unknown_token())))
     }
 
-    fn health(&self, alias: &Alias, _: &Secret) -> BoxFuture<Result<AliasView, String>> {
+    fn health(&self, alias: &Alias, _: &Secret) -> BoxFuture<Result<AliasView, CatalogError>> {
         let held = self.held.lock().expect("no test panics with it");
         let checks = held.checks.values().filter(|check| check.service_id == alias.service_id);
         let view = AliasView {

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use quorate_base::spelling::nearest;
 use serde_json::{Map, Value};
 
+use crate::error::Error;
+
 /// The keys that have not been read yet, and what was wrong with the others.
 pub(super) struct Fields {
     left: Map<String, Value>,
@@ -16,7 +18,7 @@ pub(super) struct Fields {
 
 impl Fields {
     /// Parses a JSON object. An empty text has no keys.
-    pub(super) fn parse(json: &str) -> Result<Self, String> {
+    pub(super) fn parse(json: &str) -> Result<Self, Error> {
         let left: Option<Map<String, Value>> = match json {
             "" => None,
             json => quorate_json::from_str(json).map_err(|_| "error decoding config: it is not a JSON object")?,
@@ -84,7 +86,7 @@ impl Fields {
             Value::Number(number) => Ok(number.as_f64().unwrap_or_default() as i64),
             Value::String(text) if text.is_empty() => Ok(0),
             Value::String(text) => text.parse().map_err(|_| {
-                format!("cannot parse '{name}' as int: strconv.ParseInt: parsing {text:?}: invalid syntax")
+                format!("cannot parse '{name}' as int: strconv.ParseInt: parsing {text:?}: invalid syntax").into()
             }),
             other => Err(unconvertible(name, "time.Duration", &other)),
         };
@@ -94,13 +96,15 @@ impl Fields {
     pub(super) fn flag(&mut self, name: &str) -> bool {
         let flag = match self.text(name).as_str() {
             "" => Ok(false),
-            text => quorate_base::strconv::parse_bool(text).ok_or_else(|| format!("cannot parse '{name}' as bool")),
+            text => {
+                quorate_base::strconv::parse_bool(text).ok_or_else(|| format!("cannot parse '{name}' as bool").into())
+            }
         };
         self.or_note(flag)
     }
 
     /// Reports all problems, including the keys that nobody has read.
-    pub(super) fn finish(mut self) -> Result<(), String> {
+    pub(super) fn finish(mut self) -> Result<(), Error> {
         if !self.left.is_empty() {
             let with_nearest = |key: &String| match nearest(key, self.known.iter().map(String::as_str)) {
                 Some(near) => format!("{key} (did you mean {near:?}?)"),
@@ -113,7 +117,8 @@ impl Fields {
         match self.problems.len() {
             0 => Ok(()),
             count => {
-                Err(format!("error decoding config: {count} error(s) decoding:\n\n* {}", self.problems.join("\n* ")))
+                Err(format!("error decoding config: {count} error(s) decoding:\n\n* {}", self.problems.join("\n* "))
+                    .into())
             }
         }
     }
@@ -137,13 +142,13 @@ impl Fields {
         })
     }
 
-    fn or_note<T: Default>(&mut self, read: Result<T, String>) -> T {
-        read.map_err(|problem| self.problems.push(problem)).unwrap_or_default()
+    fn or_note<T: Default>(&mut self, read: Result<T, Error>) -> T {
+        read.map_err(|problem| self.problems.push(problem.to_string())).unwrap_or_default()
     }
 }
 
-fn unconvertible(name: &str, expected: &str, value: &Value) -> String {
-    format!("'{name}' expected type '{expected}', got unconvertible type '{}'", go_type(value))
+fn unconvertible(name: &str, expected: &str, value: &Value) -> Error {
+    format!("'{name}' expected type '{expected}', got unconvertible type '{}'", go_type(value)).into()
 }
 
 fn go_type(value: &Value) -> &'static str {

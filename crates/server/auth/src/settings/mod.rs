@@ -10,6 +10,7 @@ use quorate_api::client::Authorities;
 
 use self::fields::Fields;
 use crate::assertion::AssertionSigner;
+use crate::error::Error;
 use crate::key::{ALGORITHMS, KEYS_MAX, Key};
 use crate::token::Token;
 
@@ -80,7 +81,7 @@ struct Sources {
 }
 
 /// Reads the settings of the type `jwt`.
-pub(crate) fn jwt(config: &str) -> Result<(JwtSettings, KeySource), String> {
+pub(crate) fn jwt(config: &str) -> Result<(JwtSettings, KeySource), Error> {
     let mut fields = Fields::parse(config)?;
     let settings = JwtSettings::read(&mut fields);
     let sources = Sources::read(&mut fields);
@@ -91,7 +92,7 @@ pub(crate) fn jwt(config: &str) -> Result<(JwtSettings, KeySource), String> {
 }
 
 /// Reads the settings of the type `oidc`.
-pub(crate) fn oidc(config: &str) -> Result<(JwtSettings, Endpoint, OidcClient), String> {
+pub(crate) fn oidc(config: &str) -> Result<(JwtSettings, Endpoint, OidcClient), Error> {
     let mut fields = Fields::parse(config)?;
     let settings = JwtSettings::read(&mut fields);
     let sources = Sources::read(&mut fields);
@@ -116,7 +117,7 @@ pub(crate) fn oidc(config: &str) -> Result<(JwtSettings, Endpoint, OidcClient), 
         (settings.skew_leeway_ns != 0, "'ClockSkewLeeway' must not"),
     ];
     if let Some((_, error)) = errors.iter().find(|(is_made, _)| *is_made) {
-        return Err(format!("{error} be set for type \"oidc\""));
+        return Err(format!("{error} be set for type \"oidc\"").into());
     }
     let issuer = sources.issuer()?;
     settings.check()?;
@@ -124,12 +125,12 @@ pub(crate) fn oidc(config: &str) -> Result<(JwtSettings, Endpoint, OidcClient), 
 }
 
 /// Reads the settings of the type `kubernetes`.
-pub(crate) fn kubernetes(config: &str) -> Result<KubernetesSettings, String> {
+pub(crate) fn kubernetes(config: &str) -> Result<KubernetesSettings, Error> {
     let mut fields = Fields::parse(config)?;
     let [host, authorities, reviewer] = ["Host", "CACert", "ServiceAccountJWT"].map(|name| fields.text(name));
     fields.finish()?;
     let required = |name: &str, value: &str| match value {
-        "" => Err(format!("Config.{name} is required")),
+        "" => Err(Error::Refused(format!("Config.{name} is required"))),
         _ => Ok(()),
     };
     required("Host", &host)?;
@@ -158,14 +159,14 @@ impl JwtSettings {
         }
     }
 
-    fn check(&self) -> Result<(), String> {
+    fn check(&self) -> Result<(), Error> {
         if let Some(unknown) = self.algorithms.iter().find(|name| !ALGORITHMS.contains(&name.as_str())) {
-            return Err(format!("Invalid supported algorithm: {unknown}"));
+            return Err(format!("Invalid supported algorithm: {unknown}").into());
         }
         for (setting, mappings) in [("ClaimMappings", &self.values), ("ListClaimMappings", &self.lists)] {
             let mut seen = BTreeSet::new();
             if let Some(name) = mappings.values().find(|name| !seen.insert(*name)) {
-                return Err(format!("{setting} contains multiple mappings for key {name:?}"));
+                return Err(format!("{setting} contains multiple mappings for key {name:?}").into());
             }
         }
         Ok(())
@@ -174,7 +175,7 @@ impl JwtSettings {
 
 impl OidcClient {
     /// Reads all its fields, even if it fails.
-    fn read(fields: &mut Fields, issuer: &str) -> Result<Self, String> {
+    fn read(fields: &mut Fields, issuer: &str) -> Result<Self, Error> {
         let signer = fields.flatten("OIDCClientAssertion").then(|| {
             fields.flatten("OIDCClientAssertion.PrivateKey");
             let pem = fields.text("OIDCClientAssertion.PrivateKey.PemKey");
@@ -205,40 +206,42 @@ impl Sources {
         }
     }
 
-    fn only_one(&self) -> Result<KeySource, String> {
+    fn only_one(&self) -> Result<KeySource, Error> {
         let source = match (self.keys.is_empty(), self.set_url.is_empty(), self.issuer_url.is_empty()) {
             (false, true, true) => self.given().map(KeySource::Given),
             (true, false, true) => endpoint(&self.set_url, &self.set_authorities, "JWKSCACert").map(KeySource::Set),
             (true, true, false) => self.issuer().map(KeySource::Issuer),
             _ => {
                 let sources = "'JWTValidationPubKeys', 'JWKSURL', or 'OIDCDiscoveryURL'";
-                return Err(format!("exactly one of {sources} must be set for type \"jwt\""));
+                return Err(format!("exactly one of {sources} must be set for type \"jwt\"").into());
             }
         };
         if self.set_url.is_empty() && !self.set_authorities.is_empty() {
-            return Err("'JWKSCACert' should not be set unless 'JWKSURL' is set".to_owned());
+            return Err("'JWKSCACert' should not be set unless 'JWKSURL' is set".into());
         }
         if source.is_ok() && self.issuer_url.is_empty() && !self.issuer_authorities.is_empty() {
-            return Err("'OIDCDiscoveryCACert' should not be set unless 'OIDCDiscoveryURL' is set".to_owned());
+            return Err("'OIDCDiscoveryCACert' should not be set unless 'OIDCDiscoveryURL' is set".into());
         }
         source
     }
 
-    fn given(&self) -> Result<Vec<Key>, String> {
+    fn given(&self) -> Result<Vec<Key>, Error> {
         if self.keys.len() > KEYS_MAX {
-            return Err(format!("'JWTValidationPubKeys' has {} keys, and the limit is {KEYS_MAX}", self.keys.len()));
+            return Err(
+                format!("'JWTValidationPubKeys' has {} keys, and the limit is {KEYS_MAX}", self.keys.len()).into()
+            );
         }
         let unfit = |index, problem| format!("error parsing public key JWTValidationPubKeys[{index}]: {problem}");
         let keys = self.keys.iter().enumerate();
-        keys.map(|(index, key)| Key::from_pem(key).map_err(|problem| unfit(index, problem))).collect()
+        keys.map(|(index, key)| Key::from_pem(key).map_err(|problem| unfit(index, problem).into())).collect()
     }
 
-    fn issuer(&self) -> Result<Endpoint, String> {
+    fn issuer(&self) -> Result<Endpoint, Error> {
         endpoint(&self.issuer_url, &self.issuer_authorities, "OIDCDiscoveryCACert")
     }
 }
 
-fn endpoint(url: &str, authorities: &str, setting: &str) -> Result<Endpoint, String> {
+fn endpoint(url: &str, authorities: &str, setting: &str) -> Result<Endpoint, Error> {
     let authorities = match authorities {
         "" => Authorities::of_machine(),
         pem => Authorities::from_pem(pem)

@@ -103,7 +103,7 @@ async fn a_selector_may_name_only_mapped_claims() {
         ("list.group is empty", "list.group", "list.groups"),
     ] {
         let message = format!("the auth method does not provide {field:?}; did you mean {meant:?}?");
-        assert_eq!(identity.matches(selector), Err(message));
+        assert_eq!(identity.matches(selector), Err(message.into()));
     }
 }
 
@@ -123,7 +123,7 @@ fn a_comparison_that_is_the_same_for_everybody_is_refused() {
         (r#"value.email not matches "@${DOMAIN}$""#, "placeholder"),
     ] {
         let outcome = method.blank_identity().matches(selector);
-        assert!(outcome.as_ref().is_err_and(|error| error.contains(reason)), "{selector}: {outcome:?}");
+        assert!(outcome.as_ref().is_err_and(|error| error.to_string().contains(reason)), "{selector}: {outcome:?}");
     }
     for selector in [r#"value.email != """#, r#"value.email contains " a ""#, r#"value.email matches "^[a-z]*$""#] {
         assert!(method.blank_identity().matches(selector).is_ok(), "{selector}");
@@ -155,6 +155,6 @@ fn only_variables_are_filled_in_and_no_letter_turns_into_ascii() {
         ("${lower(name)}", "parse error"),
         (&"${name}".repeat(10_000), "would be filled in"),
     ] {
-        assert!(filled(text).unwrap_err().contains(words), "{words}");
+        assert!(filled(text).unwrap_err().to_string().contains(words), "{words}");
     }
 }

@@ -14,6 +14,7 @@ pub(crate) use self::resolve::CONNECT_TIMEOUT;
 use crate::check::check_values;
 use crate::context::{Context, ensure};
 use crate::decode::decode;
+use crate::error::InvalidEntry;
 use crate::flaw::{FieldError, Flaw};
 use crate::go_hash::{fnv, pair};
 use crate::kinds::GLOBAL;
@@ -35,16 +36,16 @@ pub(crate) struct Summary {
 
 impl ChainOverrides {
     /// Decodes a request's body, and refuses what can't work.
-    pub fn from_json(body: &[u8]) -> Result<Self, String> {
+    pub fn from_json(body: &[u8]) -> Result<Self, InvalidEntry> {
         let decoded = tree::parse(body).and_then(|tree| decode(&tree, Self::FIELDS));
         let decoded = decoded.map_err(|error| format!("Request decoding failed: {error}"))?;
         match check_values(&decoded, Self::FIELDS, "") {
             Ok(()) => Ok(Self::from_api(&decoded)),
             Err(FieldError { flaw: Flaw::UnknownWord { given, known }, .. }) if known == GatewayMode::WORDS => {
                 let hint = did_you_mean(&given, known.iter().copied());
-                Err(format!("Invalid OverrideMeshGateway.Mode parameter{hint}"))
+                Err(format!("Invalid OverrideMeshGateway.Mode parameter{hint}").into())
             }
-            Err(error) => Err(error.to_string()),
+            Err(error) => Err(error.to_string().into()),
         }
     }
 }
@@ -57,7 +58,7 @@ pub(crate) fn options(overrides: &ChainOverrides, datacenter: &str) -> String {
 }
 
 /// Checks that a chain can be compiled. Entries are copied to all datacenters; like Consul, this assumes `dc1`.
-pub(crate) fn summarize(entries: &mut Lookup<'_>, service: &str) -> Result<Summary, String> {
+pub(crate) fn summarize(entries: &mut Lookup<'_>, service: &str) -> Result<Summary, InvalidEntry> {
     let mut compiler = Compiler::new(entries, service, "dc1", "", ChainOverrides::default());
     let start = route::start(&mut compiler)?;
     Ok(Summary {
@@ -68,7 +69,12 @@ pub(crate) fn summarize(entries: &mut Lookup<'_>, service: &str) -> Result<Summa
 }
 
 /// A chain as the API shows it.
-pub(crate) fn compile(state: &State, context: &Context<'_>, service: &str, options: &str) -> Result<String, String> {
+pub(crate) fn compile(
+    state: &State,
+    context: &Context<'_>,
+    service: &str,
+    options: &str,
+) -> Result<String, InvalidEntry> {
     ensure!(options == WITHOUT_MESH || !context.trust_domain.is_empty(), "no cluster ca config setup");
     let mut entries = Lookup::new(state);
     let options = tree::stored(options);

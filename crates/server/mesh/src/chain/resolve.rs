@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::compiler::Compiler;
 use super::target::TargetId;
 use crate::context::{Checked, ensure};
+use crate::error::InvalidEntry;
 use crate::kinds::GLOBAL;
 use crate::model::{
     Failover, FailoverTarget, FailoverTargets, Node, ProxyDefaults, Resolver, ResolverNode, ServiceDefaults, Step,
@@ -19,7 +20,7 @@ const REDIRECTS_MAX: usize = 64;
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Adds the resolver for a target, and returns its key.
-pub(super) fn resolver(compiler: &mut Compiler<'_, '_>, target: TargetId) -> Result<String, String> {
+pub(super) fn resolver(compiler: &mut Compiler<'_, '_>, target: TargetId) -> Result<String, InvalidEntry> {
     let (target, entry) = follow(compiler, target)?;
     let id = target.id();
     let key = format!("resolver:{id}");
@@ -43,7 +44,7 @@ fn sets_nothing(entry: &Resolver) -> bool {
 }
 
 /// Follows redirects and default subsets, and adds the target where they end. Returns that with its resolver entry.
-fn follow(compiler: &mut Compiler<'_, '_>, mut target: TargetId) -> Result<(TargetId, Rc<Resolver>), String> {
+fn follow(compiler: &mut Compiler<'_, '_>, mut target: TargetId) -> Result<(TargetId, Rc<Resolver>), InvalidEntry> {
     let mut visited: Vec<TargetId> = Vec::new();
     loop {
         compiler.charge(&target.id())?;
@@ -115,7 +116,7 @@ fn failover(
     compiler: &mut Compiler<'_, '_>,
     from: &TargetId,
     resolver: &Resolver,
-) -> Result<Option<FailoverTargets>, String> {
+) -> Result<Option<FailoverTargets>, InvalidEntry> {
     let rules = &resolver.failover;
     let Some(rule) = rules.get(&from.subset).or_else(|| rules.get(WILDCARD)) else { return Ok(None) };
     let mut targets = Vec::new();

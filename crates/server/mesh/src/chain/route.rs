@@ -7,6 +7,7 @@ use super::compiler::Compiler;
 use super::resolve::resolver;
 use super::target::TargetId;
 use crate::context::ensure;
+use crate::error::InvalidEntry;
 use crate::kinds::OfKind;
 use crate::model::{
     Destination, HeaderEdits, HttpMatch, Node, Protocol, Route, RouteEdge, RouteMatch, Router, Split, SplitEdge,
@@ -18,7 +19,7 @@ use crate::tree::DEFAULT;
 const SPLITTERS_MAX: usize = 32;
 
 /// Adds all nodes, and returns the key of the first.
-pub(super) fn start(compiler: &mut Compiler<'_, '_>) -> Result<String, String> {
+pub(super) fn start(compiler: &mut Compiler<'_, '_>) -> Result<String, InvalidEntry> {
     let own = TargetId::new(compiler.service, compiler.datacenter);
     let start = match routing_entry(compiler, &own) {
         Some(entry) => router(compiler, &own, &entry)?,
@@ -47,7 +48,7 @@ fn key(node: &str, target: &TargetId) -> String {
     format!("{node}:{}.{DEFAULT}.{DEFAULT}", target.service)
 }
 
-fn router(compiler: &mut Compiler<'_, '_>, own: &TargetId, entry: &Router) -> Result<String, String> {
+fn router(compiler: &mut Compiler<'_, '_>, own: &TargetId, entry: &Router) -> Result<String, InvalidEntry> {
     compiler.include(&own.service)?;
     let key = key("router", own);
     let mut routes = Vec::new();
@@ -74,7 +75,11 @@ fn catch_all(service: &str) -> Route {
 }
 
 /// `path` has the keys of the nodes that lead here.
-fn splitter_or_resolver(compiler: &mut Compiler<'_, '_>, target: TargetId, path: &[&str]) -> Result<String, String> {
+fn splitter_or_resolver(
+    compiler: &mut Compiler<'_, '_>,
+    target: TargetId,
+    path: &[&str],
+) -> Result<String, InvalidEntry> {
     let Some(entry) = routing_entry(compiler, &target) else { return resolver(compiler, target) };
     let key = key("splitter", &target);
     if !compiler.nodes.contains_key(&key) {
@@ -89,7 +94,7 @@ fn splitter(
     own: &TargetId,
     entry: &Splitter,
     before: &[&str],
-) -> Result<Node, String> {
+) -> Result<Node, InvalidEntry> {
     let key = key("splitter", own);
     let path = [before, &[key.as_str()]].concat();
     ensure!(!before.contains(&key.as_str()), "detected circular reference: [{}]", path.join(" -> "));

@@ -8,6 +8,7 @@ use crate::check::check_values;
 use crate::context::{Checked, Context, Error, ensure, none_of};
 use crate::decode::decode;
 use crate::entry::ENTRY_BYTES_MAX;
+use crate::error::InvalidEntry;
 use crate::flaw::FieldError;
 use crate::kinds::Kind;
 use crate::lookup;
@@ -18,7 +19,7 @@ use crate::validate::errors_of_intention;
 
 impl Intention {
     /// Decodes a request's body.
-    pub fn from_json(json: &[u8]) -> Result<Self, String> {
+    pub fn from_json(json: &[u8]) -> Result<Self, InvalidEntry> {
         ensure!(json.len() <= ENTRY_BYTES_MAX, "an intention may have at most {ENTRY_BYTES_MAX} bytes");
         decode(&tree::parse(json)?, Self::FIELDS).map(|tree| Self::from_api(&tree))
     }
@@ -34,7 +35,7 @@ impl Intention {
     }
 
     /// Refuses namespaces and partitions other than the default.
-    pub fn check_namespaces(&self) -> Result<(), String> {
+    pub fn check_namespaces(&self) -> Result<(), InvalidEntry> {
         for (name, end) in [(&self.destination_partition, "destination"), (&self.source_partition, "source")] {
             ensure!(or(name, DEFAULT) == DEFAULT, "Cannot specify a {end} partition with this endpoint");
         }
@@ -53,7 +54,7 @@ impl Intention {
     }
 
     /// Refuses the restrictions that a source can't hold, because it would allow more without them.
-    fn to_source(&self, entry: &ServiceIntentions) -> Result<Source, String> {
+    fn to_source(&self, entry: &ServiceIntentions) -> Result<Source, InvalidEntry> {
         self.check_namespaces()?;
         ensure!(
             entry.name == self.destination_name,

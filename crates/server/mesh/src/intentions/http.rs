@@ -6,6 +6,7 @@
 use quorate_base::percent;
 use quorate_filter::{Budget, Pattern};
 
+use crate::error::InvalidEntry;
 use crate::flaw::Flaw;
 use crate::model::names::{is_glob, is_placeholder};
 use crate::model::{Comparison, Permission, PermissionHeader, PermissionMatch, Test};
@@ -50,7 +51,7 @@ enum Reading {
 }
 
 /// When permissions allow a request. The first that matches decides. The error says why they can't be enforced.
-pub(crate) fn condition(permissions: &[Permission], allows_by_default: bool) -> Result<Condition, String> {
+pub(crate) fn condition(permissions: &[Permission], allows_by_default: bool) -> Result<Condition, InvalidEntry> {
     let mut rest = if allows_by_default { Condition::All(Vec::new()) } else { Condition::Any(Vec::new()) };
     for run in Permission::runs(permissions)?.into_iter().rev() {
         let reading = if run[0].allows() { Reading::Narrow } else { Reading::Wide };
@@ -152,7 +153,7 @@ fn any_item(regex: &str) -> String {
 }
 
 impl Test {
-    fn passes(&self, text: &str, budget: &mut Budget) -> Result<bool, String> {
+    fn passes(&self, text: &str, budget: &mut Budget) -> Result<bool, InvalidEntry> {
         let folded = |text: &str| if self.ignores_case { text.to_ascii_lowercase() } else { text.to_owned() };
         let operand = folded(&self.operand);
         Ok(match self.comparison {
@@ -170,7 +171,7 @@ impl Test {
 
 impl Condition {
     /// Whether it holds for a request. Fails if that takes more than the budget.
-    pub fn holds(&self, request: &HttpRequest, budget: &mut Budget) -> Result<bool, String> {
+    pub fn holds(&self, request: &HttpRequest, budget: &mut Budget) -> Result<bool, InvalidEntry> {
         let mut each = |parts: &[Self]| parts.iter().map(|it| it.holds(request, budget)).collect::<Result<Vec<_>, _>>();
         match self {
             Self::All(parts) => Ok(!each(parts)?.contains(&false)),

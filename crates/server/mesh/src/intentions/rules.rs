@@ -88,7 +88,7 @@ impl Rules {
             return if decision.is_allowed { Verdict::Allow } else { Verdict::Deny };
         }
         http::condition(&decision.permissions, self.0.default.is_allowed)
-            .map_or_else(Verdict::Unenforceable, Verdict::AllowIf)
+            .map_or_else(|error| Verdict::Unenforceable(error.0), Verdict::AllowIf)
     }
 
     /// The services that have an intention of their own.

@@ -6,6 +6,7 @@ mod jwt;
 
 use quorate_base::spelling::did_you_mean;
 
+use crate::error::InvalidEntry;
 use crate::model::{
     IngressGateway, Mesh, ProxyDefaults, Resolver, Router, ServiceDefaults, ServiceIntentions, Splitter,
     TerminatingGateway, View,
@@ -90,10 +91,10 @@ impl Kind {
     }
 
     /// The kind with this name in the API.
-    pub fn parse(word: &str) -> Result<Self, String> {
+    pub fn parse(word: &str) -> Result<Self, InvalidEntry> {
         let unknown =
             || format!("invalid config entry kind: {word}{}", did_you_mean(word, Self::all().map(Self::word)));
-        Self::all().find(|kind| kind.word() == word).ok_or_else(unknown)
+        Self::all().find(|kind| kind.word() == word).ok_or_else(|| unknown().into())
     }
 
     /// Its name in the API.

@@ -11,6 +11,7 @@ use super::routing::NO_PEERS;
 use super::values::Texts;
 use super::words::Action;
 use crate::context::ensure;
+use crate::error::InvalidEntry;
 use crate::shape::Shape::{Any, Time};
 use crate::tree::{WILDCARD, or};
 
@@ -165,7 +166,7 @@ impl Permission {
     }
 
     /// Groups the neighbours that decide alike. Fails if Envoy couldn't take so many groups.
-    pub(crate) fn runs(permissions: &[Self]) -> Result<Vec<&[Self]>, String> {
+    pub(crate) fn runs(permissions: &[Self]) -> Result<Vec<&[Self]>, InvalidEntry> {
         let runs = Vec::from_iter(permissions.chunk_by(|one, next| one.allows() == next.allows()));
         ensure!(runs.len() <= RUNS_MAX, "they change between allow and deny more than {RUNS_MAX} times");
         Ok(runs)

@@ -19,6 +19,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
+use crate::error::InvalidEntry;
+
 pub use self::schemas::{check_registration, repaired};
 pub use self::settings::check_settings;
 
@@ -37,7 +39,7 @@ pub trait Schema: Default {
     type Wire: Serialize + DeserializeOwned + Default;
 
     /// Checks what `Wire` leaves free-form. Returns whether it had to be rewritten in the usual spelling.
-    fn normalize(_wire: &mut Self::Wire) -> Result<bool, String> {
+    fn normalize(_wire: &mut Self::Wire) -> Result<bool, InvalidEntry> {
         Ok(false)
     }
 
@@ -85,15 +87,15 @@ fn interpret<T: Schema>(tree: Value) -> (T, Option<Box<str>>, Option<String>) {
             let fitting = pruned(tree, PRUNED_LEVELS, &|tree| decode::<T>(&tree).is_ok());
             let (wire, _) = decode::<T>(&fitting).unwrap_or_default();
             let shown = text(&wire);
-            (T::from_wire(wire), Some(shown), Some(problem))
+            (T::from_wire(wire), Some(shown), Some(problem.0))
         }
     }
 }
 
-fn decode<T: Schema>(tree: &Value) -> Result<(T::Wire, bool), String> {
+fn decode<T: Schema>(tree: &Value) -> Result<(T::Wire, bool), InvalidEntry> {
     // serde would take a list for a struct.
     if tree.is_array() != T::IS_LIST {
-        return Err(if T::IS_LIST { "it must be a list" } else { "it must be an object" }.to_owned());
+        return Err(if T::IS_LIST { "it must be a list" } else { "it must be an object" }.into());
     }
     let mut wire = quorate_json::deserialize(tree).map_err(|error: serde_json::Error| error.to_string())?;
     let is_rewritten = T::normalize(&mut wire)?;

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value};
 
+use crate::error::InvalidEntry;
 use crate::shape::Shape::{Float, Int};
 use crate::shape::{Field, Shape, TEXTS, block, if_set, text};
 
@@ -27,7 +28,7 @@ const AI_AGENT: &[Field] = &[
 const PORT: Field = if_set("Port", Int);
 
 /// Checks a value as Go decodes it: `null` fits every type, keys match regardless of case, and unknown ones are skipped.
-pub(super) fn check(value: &Value, shape: Shape, name: &str) -> Result<(), String> {
+pub(super) fn check(value: &Value, shape: Shape, name: &str) -> Result<(), InvalidEntry> {
     match (shape, value) {
         (_, Value::Null) | (Shape::Any, _) => Ok(()),
         (Shape::Text, Value::String(_)) | (Shape::Flag, Value::Bool(_)) | (Shape::Float, Value::Number(_)) => Ok(()),
@@ -38,7 +39,7 @@ pub(super) fn check(value: &Value, shape: Shape, name: &str) -> Result<(), Strin
             let field = fields.iter().find(|field| is_key_of(key, field));
             field.map_or(Ok(()), |field| check(member, field.shape, field.name))
         }),
-        _ => Err(format!("{name} must be {}", described(shape))),
+        _ => Err(format!("{name} must be {}", described(shape)).into()),
     }
 }
 

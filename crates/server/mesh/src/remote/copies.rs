@@ -14,6 +14,7 @@ use super::releases::{Release, unknown_in_entry, unknown_in_intention};
 use super::served::{INTENTIONS, one_or_many};
 use crate::archived::{pack_tree, packed};
 use crate::entry::Entry;
+use crate::error::InvalidEntry;
 use crate::kinds::Kind;
 use crate::model::{Action, Intention, ServiceIntentions, Source, Typed};
 use crate::tree::{Tree, WILDCARD, or};
@@ -28,7 +29,7 @@ pub fn pack_copies(
     kinds: &[String],
     release: Release,
     modified_min: Index,
-) -> Result<Vec<(&'static str, Vec<u8>)>, String> {
+) -> Result<Vec<(&'static str, Vec<u8>)>, InvalidEntry> {
     let pack = |mut tree: Value| {
         let kind = Kind::parse(tree.text("Kind"))?;
         tree.set("ModifyIndex", tree["ModifyIndex"].as_u64().unwrap_or_default().max(modified_min).into());

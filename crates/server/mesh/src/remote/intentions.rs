@@ -6,6 +6,7 @@ use quorate_base::msgpack::Value as Packed;
 use quorate_state::ConfigEntry;
 
 use crate::archived::{field, packed, unpack};
+use crate::error::InvalidEntry;
 use crate::kinds::Kind;
 use crate::model::{Intention, ServiceIntentions, Source, Typed, show};
 use crate::query::filtered_intentions;
@@ -44,7 +45,7 @@ pub fn intention(packed: &Packed<'_>) -> String {
 }
 
 /// The intentions that pass a filter, as the API shows them.
-pub fn intention_list(packed: &[Packed<'_>], filter: &str) -> Result<String, String> {
+pub fn intention_list(packed: &[Packed<'_>], filter: &str) -> Result<String, InvalidEntry> {
     filtered_intentions(packed.iter().map(read), filter)
 }
 

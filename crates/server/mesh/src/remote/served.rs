@@ -7,6 +7,7 @@ use super::intentions::BINARY_FIELDS;
 use super::releases::{Release, unknown_in_intention};
 use crate::archived::{pack_tree, packed, unpack};
 use crate::entry::Entry;
+use crate::error::InvalidEntry;
 use crate::kinds::Kind;
 use crate::model::{Action, Chain, Intention, Typed};
 use crate::shape::{Field, Shape};
@@ -18,7 +19,7 @@ const NEWEST_AGENT: Release = [1, 13, 9];
 pub(super) const INTENTIONS: Shape = Shape::List(&Shape::Record(&BINARY_FIELDS));
 
 /// The entry of a write, and the index that a check-and-set compares.
-pub fn sent_entry(kind: &str, packed: &Packed<'_>) -> Result<(Entry, u64), String> {
+pub fn sent_entry(kind: &str, packed: &Packed<'_>) -> Result<(Entry, u64), InvalidEntry> {
     if let Packed::Bytes(wrapped) = packed {
         return match Packed::read(wrapped) {
             Ok(inner @ Packed::Map(_)) => sent_entry(kind, &inner),
@@ -31,7 +32,7 @@ pub fn sent_entry(kind: &str, packed: &Packed<'_>) -> Result<(Entry, u64), Strin
 }
 
 /// The intention of a write.
-pub fn sent_intention(packed: &Packed<'_>) -> Result<Intention, String> {
+pub fn sent_intention(packed: &Packed<'_>) -> Result<Intention, InvalidEntry> {
     let mut tree = sent(packed, Intention::SHAPE);
     for Field { name, .. } in BINARY_FIELDS {
         tree.unset(name);
@@ -64,7 +65,7 @@ fn sent(packed: &Packed<'_>, shape: Shape) -> Value {
 }
 
 /// The entries in an answer that has one or a list, each with its kind.
-pub fn pack_entries(json: &str) -> Result<Vec<(&'static str, Vec<u8>)>, String> {
+pub fn pack_entries(json: &str) -> Result<Vec<(&'static str, Vec<u8>)>, InvalidEntry> {
     let packed = |tree: Value| Kind::parse(tree.text("Kind")).map(|kind| (kind.word(), pack_tree(Some(kind), tree)));
     one_or_many(json).into_iter().map(packed).collect()
 }

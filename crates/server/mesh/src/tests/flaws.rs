@@ -192,7 +192,7 @@ fn a_stored_destination_that_no_service_can_have_can_only_lose_sources() {
 fn a_repeated_key_in_json_is_refused() {
     let error =
         Intention::from_json(br#"{"Meta": {"a": [1.5, -1, null]}, "Action": "deny", "Action": "allow"}"#).unwrap_err();
-    assert!(error.starts_with("'Action' is set twice"), "{error}");
+    assert!(error.to_string().starts_with("'Action' is set twice"), "{error}");
 }
 
 #[test]
@@ -238,7 +238,7 @@ fn every_misspelt_field_is_refused() {
         for (mut body, name) in misspellings(kind.fields()) {
             body["Kind"] = kind.word().into();
             let error = Entry::from_value(&body).unwrap_err();
-            assert!(error.contains(&format!("{name}x\"; did you mean")) || name.len() < 3, "{error}");
+            assert!(error.to_string().contains(&format!("{name}x\"; did you mean")) || name.len() < 3, "{error}");
         }
     }
 }

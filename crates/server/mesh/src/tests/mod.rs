@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::tree::stored;
 use crate::{
-    ConfigQuery, ConfigRequest, Context, Entry, Error, Identity, IntentionId, Outcome, Rules, archived,
+    ConfigQuery, ConfigRequest, Context, Entry, Error, Identity, IntentionId, InvalidEntry, Outcome, Rules, archived,
     check_host_names, merge_defaults, plan,
 };
 
@@ -31,7 +31,7 @@ impl Cluster {
     }
 
     /// Returns the warnings. Each entry must survive an archive.
-    fn write(&mut self, request: ConfigRequest) -> Result<String, String> {
+    fn write(&mut self, request: ConfigRequest) -> Result<String, InvalidEntry> {
         let id = format!("id-{}", self.0.len());
         let plan = plan(&self.state(), &request, &OPEN, 1_234, &id).map_err(|error| match error {
             Error::Invalid(text) => text,
@@ -50,7 +50,7 @@ impl Cluster {
         Ok(plan.warnings.join("\n"))
     }
 
-    fn put(&mut self, kind: &str, fields: &str) -> Result<String, String> {
+    fn put(&mut self, kind: &str, fields: &str) -> Result<String, InvalidEntry> {
         let entry = Entry::from_file(&format!("kind = {kind:?}\n{fields}"))?.to_json();
         self.write(ConfigRequest::Put { entry, cas: None })
     }
@@ -79,8 +79,8 @@ fn warnings_of(body: &str) -> String {
 }
 
 #[track_caller]
-fn assert_refused(result: Result<String, String>, words: &str) {
-    assert!(result.as_ref().is_err_and(|error| error.contains(words)), "{words}: {result:?}");
+fn assert_refused(result: Result<String, InvalidEntry>, words: &str) {
+    assert!(result.as_ref().is_err_and(|error| error.0.contains(words)), "{words}: {result:?}");
 }
 
 #[test]

@@ -101,5 +101,5 @@ pub(super) fn inline_certificate(tree: &Value) -> Checked {
     let chain =
         pem::certificates(tree.text("Certificate").as_bytes()).map_err(|error| format!("Certificate: {error}"))?;
     let pair = pem::private_key(tree.text("PrivateKey").as_bytes()).and_then(|key| OwnCertificate::new(chain, &key));
-    pair.map(drop).map_err(|error| format!("PrivateKey: {error}"))
+    pair.map(drop).map_err(|error| format!("PrivateKey: {error}").into())
 }

@@ -40,13 +40,13 @@ pub(crate) fn errors_of_intention(intention: &Intention) -> Vec<String> {
     let ends = [(&intention.source_name, "SourceName"), (&intention.destination_name, "DestinationName")];
     let missing = ends.iter().filter(|(name, _)| name.is_empty());
     let mut errors: Vec<_> = missing.map(|(_, field)| format!("{field} must be set")).collect();
-    errors.extend(description(&intention.description).err());
+    errors.extend(description(&intention.description).err().map(|error| error.0));
     errors.extend(errors_of_meta(&intention.meta));
-    errors.extend(action(&intention.action).err());
+    errors.extend(action(&intention.action).err().map(|error| error.0));
     if !intention.permissions.is_empty() {
         errors.push("Permissions must not be set when using the legacy APIs".into());
     }
-    errors.extend(source_type(&intention.source_type, "SourceType").err());
+    errors.extend(source_type(&intention.source_type, "SourceType").err().map(|error| error.0));
     errors
 }
 
@@ -66,14 +66,14 @@ fn source(source: &Source, destination: &str) -> Checked {
     source_type(&source.source_type, "Type")?;
     each(&source.permissions, "Permissions[#].", &permission)?;
     coverage::check_permissions(&source.permissions)?;
-    Permission::runs(&source.permissions).map(drop).map_err(|error| format!("Permissions: {error}"))
+    Permission::runs(&source.permissions).map(drop).map_err(|error| format!("Permissions: {error}").into())
 }
 
 fn permission(permission: &Permission) -> Checked {
     action(&permission.action)?;
     let http = permission.http.as_ref().ok_or("HTTP is required")?;
     ensure!(*http != PermissionMatch::default(), "HTTP should not be empty");
-    requests::of_permission(http).map_err(|error| format!("HTTP{error}"))
+    requests::of_permission(http).map_err(|error| format!("HTTP{error}").into())
 }
 
 fn description(text: &str) -> Checked {

@@ -19,6 +19,7 @@ use serde_json::Value;
 use crate::check::flaws;
 use crate::context::{Checked, ensure, none_of};
 use crate::entry::Entry;
+use crate::error::InvalidEntry;
 use crate::kinds::Kind;
 use crate::model::{ServiceIntentions, Texts, Typed};
 use crate::tree::{Tree, no_null_item};
@@ -27,7 +28,7 @@ use crate::tree::{Tree, no_null_item};
 const NAME_BYTES_MAX: usize = 512;
 
 /// Checks everything that doesn't depend on other entries.
-pub fn validate(entry: &Entry) -> Result<(), String> {
+pub fn validate(entry: &Entry) -> Result<(), InvalidEntry> {
     validate_change(entry, &ServiceIntentions::default())
 }
 
@@ -89,5 +90,5 @@ fn changed_intentions(entry: &Entry, stored: &ServiceIntentions) -> Checked {
 }
 
 fn no_flaws(tree: &Value, kind: Kind) -> Checked {
-    flaws(tree, kind.fields(), "").first().map_or(Ok(()), |error| Err(error.to_string()))
+    flaws(tree, kind.fields(), "").first().map_or(Ok(()), |error| Err(error.to_string().into()))
 }

@@ -19,7 +19,7 @@ const TLS_VERSIONS: [&str; 5] = ["TLS_AUTO", "TLSv1_0", "TLSv1_1", "TLSv1_2", "T
 /// Checks each item of a list. An error gets the prefix, with the item's position in place of `#`.
 pub(super) fn each<T>(items: &[T], prefix: &str, check: &dyn Fn(&T) -> Checked) -> Checked {
     for (at, item) in items.iter().enumerate() {
-        check(item).map_err(|error| prefix.replace('#', &at.to_string()) + &error)?;
+        check(item).map_err(|error| prefix.replace('#', &at.to_string()) + &error.0)?;
     }
     Ok(())
 }

@@ -57,7 +57,11 @@ pub(super) fn resolver(resolver: &Resolver) -> Checked {
     for (name, rule) in &resolver.failover {
         failover(resolver, name, rule).map_err(|error| format!("Bad Failover[{name:?}]{error}"))?;
     }
-    resolver.load_balancer.iter().try_for_each(load_balancer).map_err(|error| format!("Bad LoadBalancer {error}"))
+    resolver
+        .load_balancer
+        .iter()
+        .try_for_each(load_balancer)
+        .map_err(|error| format!("Bad LoadBalancer {error}").into())
 }
 
 fn subset(name: &str, subset: &Subset) -> Checked {
@@ -69,7 +73,7 @@ fn subset(name: &str, subset: &Subset) -> Checked {
          characters, and contain lower case alphanumeric characters or '-' in between"
     );
     let filter = Filter::parse(&subset.filter, &HEALTH_SERVICE).map(drop);
-    filter.map_err(|error| format!("Filter for subset {name:?} is not a valid expression: {}", error.reason()))
+    filter.map_err(|error| format!("Filter for subset {name:?} is not a valid expression: {}", error.reason()).into())
 }
 
 fn known_subset(resolver: &Resolver, name: &str, error: std::fmt::Arguments<'_>) -> Checked {
@@ -95,7 +99,7 @@ fn redirect(resolver: &Resolver, to: &Redirect) -> Checked {
     {
         ensure!(!to.service.is_empty() || value.is_empty(), "Redirect.{name} defined without Redirect.Service");
     }
-    step(resolver, to.step()).map_err(|error| format!("Redirect.{error}"))
+    step(resolver, to.step()).map_err(|error| format!("Redirect.{error}").into())
 }
 
 fn failover(resolver: &Resolver, subset: &str, rule: &Failover) -> Checked {

@@ -82,8 +82,8 @@ impl AclWriter {
     }
 
     async fn check_auth_method(&self, new: &AuthMethod) -> Result<(), Refusal> {
-        let blank = self.methods.check(new).await.map_err(Refusal::Rejected)?;
-        super::token_name::check_claims(new, &blank).map_err(Refusal::Rejected)?;
+        let blank = self.methods.check(new).await.map_err(Refusal::rejected)?;
+        super::token_name::check_claims(new, &blank)?;
         // A rule that is broken already must not keep anybody from replacing a key.
         let Ok(Some((_, old))) = self.auth_method(&new.name) else { return Ok(()) };
         let old = old.blank_identity();
@@ -99,20 +99,20 @@ impl AclWriter {
                 })
             })
         };
-        self.workers.run(check).await?.map_err(Refusal::Rejected)
+        self.workers.run(check).await?.map_err(Refusal::rejected)
     }
 
     async fn check_binding_rule(&self, rule: Arc<BindingRule>) -> Result<(), Refusal> {
         let unknown = || Refusal::Rejected(format!("cannot find auth method with name {:?}", rule.auth_method));
         let blank = self.auth_method(&rule.auth_method)?.ok_or_else(unknown)?.1.blank_identity();
-        self.workers.run(move || check_rule(&rule, &blank)).await?.map_err(Refusal::Rejected)
+        self.workers.run(move || check_rule(&rule, &blank)).await?.map_err(Refusal::rejected)
     }
 
     /// An auth method as it is stored, and ready for use.
     fn auth_method(&self, name: &str) -> Result<Option<Found>, Refusal> {
         let state = self.store.published();
         let Some(stored) = state.auth_method(name) else { return Ok(None) };
-        Ok(Some((stored.clone(), self.methods.get(stored, &state).map_err(Refusal::Rejected)?)))
+        Ok(Some((stored.clone(), self.methods.get(stored, &state).map_err(Refusal::rejected)?)))
     }
 
     /// What the binding rules grant. Selectors are compiled for it, so this runs on another thread.
@@ -124,11 +124,11 @@ impl AclWriter {
             let state = store.snapshot();
             // The provider may have taken seconds, and an operator may have stopped trusting it meanwhile.
             if state.auth_method(&stored.name).is_none_or(|now| now.config != stored.config) {
-                return Err("the auth method was changed during this login; try again".to_owned());
+                return Err("the auth method was changed during this login; try again".into());
             }
             quorate_auth::bind(&stored.name, &identity, &state, local.datacenter())
         };
-        let grants = self.workers.run(bind).await?.map_err(Refusal::Rejected)?;
+        let grants = self.workers.run(bind).await?.map_err(Refusal::rejected)?;
         if grants == Grants::default() { Err(Refusal::denied_without_reason()) } else { Ok(grants) }
     }
 }

@@ -100,10 +100,10 @@ impl AclWriter {
     async fn bootstrap(&self, leader: Leading<'_>, secret: Secret) -> Written {
         let is_repeated = self.store.published().bootstrapped().is_some();
         let reset = if is_repeated { self.reset_index().await } else { None };
-        let refused = |reason| if reset.is_none() { Refusal::denied(reason) } else { Refusal::Rejected(reason) };
+        let refused = |reason| if reset.is_none() { Refusal::denied(reason) } else { Refusal::from(reason) };
         self.store.published().check_bootstrap(reset).map_err(refused)?;
         if !secret.exposed.is_empty() {
-            validate::chosen_id("SecretID", &secret.exposed).map_err(Refusal::Rejected)?;
+            validate::chosen_id("SecretID", &secret.exposed)?;
         }
         let token = self.acl.management_token(secret, "Bootstrap Token (Global Management)");
         let written = commit(leader, AclOperation::Bootstrap(token, reset)).await?;
@@ -139,13 +139,13 @@ impl AclWriter {
         token.created_ns = fresh.created_ns;
         match token.accessor.is_nil() {
             true => token.accessor = fresh.accessor,
-            false => validate::chosen_id("AccessorID", &token.accessor.to_string()).map_err(Refusal::Rejected)?,
+            false => validate::chosen_id("AccessorID", &token.accessor.to_string())?,
         }
         match &*token.secret.exposed {
             "" => token.secret = fresh.secret,
-            chosen => validate::chosen_id("SecretID", chosen).map_err(Refusal::Rejected)?,
+            chosen => validate::chosen_id("SecretID", chosen)?,
         }
-        validate::expiry(&mut token, ttl_ns).map_err(Refusal::Rejected)?;
+        validate::expiry(&mut token, ttl_ns)?;
         if !token.auth_method.is_empty() {
             return Err(Refusal::Rejected("AuthMethod field is disallowed outside of login".to_owned()));
         }
@@ -208,15 +208,13 @@ impl AclWriter {
             && let Some(grants) = entry.grants()
         {
             let state = self.store.published();
-            state
-                .check_no_placeholders(grants)
-                .and_then(|()| validate::links(grants, &state))
-                .map_err(Refusal::Rejected)?;
+            state.check_no_placeholders(grants)?;
+            validate::links(grants, &state)?;
         }
         let is_long = matches!(operation, Create(AclEntry::Policy(_)) | Update(AclEntry::Policy(_)));
         let check = move || {
             if let Create(entry) | Update(entry) = &mut operation {
-                validate::entry(entry).map_err(Refusal::Rejected)?;
+                validate::entry(entry)?;
             }
             Ok(operation)
         };

@@ -108,7 +108,11 @@ pub(crate) fn invalid_logins<'a>(
         if let AclEntry::BindingRule(rule) = entry
             && let Some(Err(problem)) = blank_identities.get(&fold(&rule.auth_method)).map(|it| check_rule(rule, it))
         {
-            invalid.push(InvalidEntry { kind: EntryKind::BindingRule, name: rule.id.to_string(), problem });
+            invalid.push(InvalidEntry {
+                kind: EntryKind::BindingRule,
+                name: rule.id.to_string(),
+                problem: problem.to_string(),
+            });
         }
     }
     invalid

@@ -16,7 +16,7 @@ use quorate_consensus::{BoxFuture, NodeId};
 use quorate_doctor::{Conflict, Stranger};
 use quorate_gossip::pool::{Asked, Candidate};
 use quorate_gossip::swim::Refused;
-use quorate_gossip::{JoinProblem, Owner, Preview, Previewed};
+use quorate_gossip::{JoinProblem, NotAdmitted, Owner, Preview, Previewed};
 use quorate_peer::{CallError, DialError, DialProblem};
 use quorate_protocol::tags::is_server;
 use tokio::time::{Instant, timeout};
@@ -113,7 +113,7 @@ fn is_gone(error: &CallError) -> bool {
 
 #[deny(clippy::missing_trait_methods)]
 impl Owner for Sightings {
-    fn admit(&self, candidate: Candidate<'_>) -> Result<(), String> {
+    fn admit(&self, candidate: Candidate<'_>) -> Result<(), NotAdmitted> {
         self.rules.admit(candidate)
     }
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use bytes::Bytes;
 use quorate_consensus::BoxFuture;
 use quorate_gossip::pool::{Asked, Candidate};
-use quorate_gossip::{Owner, Preview, Previewed};
+use quorate_gossip::{NotAdmitted, Owner, Preview, Previewed};
 use quorate_protocol::tags::{PoolKind, Welcome};
 use tokio::sync::watch;
 
@@ -37,23 +37,24 @@ impl Admission {
     }
 
     /// Whether members may be at this address.
-    pub fn check_address(&self, address: IpAddr) -> Result<(), String> {
+    pub fn check_address(&self, address: IpAddr) -> Result<(), NotAdmitted> {
         match (self.is_allowed)(address) {
             true => Ok(()),
             false => {
-                Err(format!("{address} is in none of the networks that members may be in (serf_lan_allowed_cidrs)"))
+                Err(format!("{address} is in none of the networks that members may be in (serf_lan_allowed_cidrs)")
+                    .into())
             }
         }
     }
 
     /// Whether a candidate's tags would fit if this node were in such a pool.
-    pub fn check_tags(&self, pool: (PoolKind, Welcome), candidate: Candidate<'_>) -> Result<(), String> {
+    pub fn check_tags(&self, pool: (PoolKind, Welcome), candidate: Candidate<'_>) -> Result<(), NotAdmitted> {
         self.own.admit(pool, candidate.name, candidate.address.ip(), candidate.tags, self.cluster.get())
     }
 }
 
 impl Owner for Admission {
-    fn admit(&self, candidate: Candidate<'_>) -> Result<(), String> {
+    fn admit(&self, candidate: Candidate<'_>) -> Result<(), NotAdmitted> {
         self.check_address(candidate.address.ip())?;
         self.check_tags((PoolKind::Quorate, Welcome::Nobody), candidate)
     }

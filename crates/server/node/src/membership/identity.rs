@@ -11,6 +11,15 @@ use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 use uuid::Uuid;
 
+/// Why a server has not joined a cluster.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum JoinError {
+    #[error("this server belongs to cluster {own}, not to {offered}")]
+    DifferentCluster { own: Uuid, offered: Uuid },
+    #[error("this server can't note which cluster it belongs to: {0}")]
+    Save(std::io::Error),
+}
+
 /// Persists the cluster id across restarts. It must be durable on return, together with whatever else marks the data as
 /// part of a cluster: from then on this server may vote.
 pub type KeepCluster = dyn Fn(Uuid) -> std::io::Result<()> + Send + Sync;
@@ -47,20 +56,20 @@ impl ClusterId {
     }
 
     /// Makes this server part of a cluster, unless it belongs to a different one. The id is durable when this returns.
-    pub(crate) async fn join(&self, cluster: Uuid) -> Result<(), String> {
+    pub(crate) async fn join(&self, cluster: Uuid) -> Result<(), JoinError> {
         if self.get() == Some(cluster) {
             return Ok(());
         }
         let _joining = self.joining.lock().await;
         match self.get() {
             Some(own) if own == cluster => return Ok(()),
-            Some(own) => return Err(format!("this server belongs to cluster {own}, not to {cluster}")),
+            Some(own) => return Err(JoinError::DifferentCluster { own, offered: cluster }),
             None => {}
         }
         let keep = self.keep.clone();
         let kept = self.host.offload(move || keep(cluster)).await;
         let kept = kept.unwrap_or_else(|| Err(std::io::Error::other("the server is stopping")));
-        kept.map_err(|error| format!("this server can't note which cluster it belongs to: {error}"))?;
+        kept.map_err(JoinError::Save)?;
         tracing::info!(%cluster, "joined the cluster");
         self.since.get_or_init(Instant::now);
         self.current.send_replace(Some(cluster));

@@ -106,7 +106,7 @@ impl Incoming {
         let Some(cluster) = from.cluster else {
             return Err(Refusal::Refused("a server without a cluster can't take part in consensus".to_owned()));
         };
-        self.cluster.join(cluster).await.map_err(Refusal::Refused)?;
+        self.cluster.join(cluster).await.map_err(|error| Refusal::Refused(error.to_string()))?;
         let rpc = wire::decode_request(&request.body).map_err(|error| Refusal::Refused(error.to_string()))?;
         Ok(wire::encode_reply(&self.server.handle_rpc(from.id, rpc).await))
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use quorate_ca::agents;
-use quorate_peer::Registrar;
+use quorate_peer::{Denial, Registrar};
 use quorate_protocol::{Body, CaRequest, Refusal, Reply, Request, message};
 use quorate_state::FederationAccess;
 use rustls::pki_types::CertificateDer;
@@ -37,7 +37,7 @@ impl Registrar for Issuer {
         self.is_for_joining() || agents::is_for_agent(certificate)
     }
 
-    fn enrol(&self, request: Bytes, from: SocketAddr) -> BoxFuture<'static, Result<Bytes, String>> {
+    fn enrol(&self, request: Bytes, from: SocketAddr) -> BoxFuture<'static, Result<Bytes, Denial>> {
         let node = self.0.clone();
         Box::pin(async move {
             let read = read_request(&request, Asker::Client(from.ip()));
@@ -45,13 +45,13 @@ impl Registrar for Issuer {
             let accepts_tokens = node.ca.issuing.as_ref().is_some_and(|issuing| issuing.accepts_tokens);
             match &request.body {
                 Body::Ca(CaRequest::Sign(_)) if !accepts_tokens => {
-                    return Err("a token is not enough for a certificate here; set auto_encrypt.allow_tls".to_owned());
+                    return Err("a token is not enough for a certificate here; set auto_encrypt.allow_tls".into());
                 }
                 Body::Ca(CaRequest::Sign(_) | CaRequest::Introduce(..)) => {}
                 Body::Ca(CaRequest::Enrol(..) | CaRequest::AdmitDatacenter(_)) => {
                     return Ok(message::encode_reply(&join(&node, request).await.map(abridged), format));
                 }
-                _ => return Err("a node without a certificate can only ask for one".to_owned()),
+                _ => return Err("a node without a certificate can only ask for one".into()),
             }
             let reply = node.serve(request, node.leader_wait().for_others()).await.reply().await;
             Ok(message::encode_reply(&Ok(reply.map_err(|refusal| refusal.to_string())?), format))

@@ -42,13 +42,13 @@ impl Writes {
         proposal: &Proposal,
         wait: LeaderWait,
     ) -> Result<Response, Refusal> {
-        validate::operation(&proposal.operation).map_err(Refusal::Rejected)?;
+        validate::operation(&proposal.operation)?;
         let Proposal { operation, term, .. } = proposal;
         if let Operation::Key(operation) = operation
             && targets::is_doubtful_key(operation)
         {
             self.role.ready(Consistency::Default, wait).await?;
-            targets::check_key(operation, &self.store.published()).map_err(Refusal::Rejected)?;
+            targets::check_key(operation, &self.store.published())?;
         }
         let mut retries = 0..RETRIES_MAX;
         loop {
@@ -80,7 +80,7 @@ impl Writes {
         {
             return Err(Refusal::Denied(Denial::Other(denied.reason)));
         }
-        txn.operations.iter().try_for_each(validate::step).map_err(Refusal::Rejected)?;
+        txn.operations.iter().try_for_each(validate::step)?;
         self.role.lead(wait).await?;
         let now_ms = self.role.require_server()?.timestamp()?.now_ms;
         let state = self.store.snapshot();
@@ -110,7 +110,7 @@ impl Writes {
             Ok(authorised) => authorised,
             Err(denied) => return Ok(denied),
         };
-        txn.operations.iter().try_for_each(validate::step).map_err(Refusal::Rejected)?;
+        txn.operations.iter().try_for_each(validate::step)?;
         if !txn.writes {
             let freshness = self.role.ready(txn.consistency, wait).await?;
             if !txn.may_read_much() {

@@ -254,7 +254,7 @@ impl extension::FallbackRegistrar for NeverAsked {
         server: SocketAddr,
         _: &'a Caller,
         _: &'a CaRequest,
-    ) -> BoxFuture<'a, Result<Grant, String>> {
+    ) -> BoxFuture<'a, Result<Grant, EnrolmentError>> {
         panic!("{server} was asked as a server of Consul")
     }
 }

@@ -228,6 +228,7 @@ fn gossip_keys(disk: &MemoryDisk) -> Vec<String> {
 
 /// What a machine is started with.
 #[derive(Clone)]
+#[allow(clippy::large_enum_variant, reason = "there is one for each machine")]
 enum Plan {
     /// It is in an open cluster.
     Open,

@@ -6,6 +6,7 @@ use quorate_gossip::wire::serf;
 use uuid::Uuid;
 
 use super::Event;
+use crate::Refusal;
 
 /// The name prefix that distinguishes user events from the pool's other events.
 const PREFIX: &str = "consul:event:";
@@ -31,7 +32,7 @@ pub enum Unreadable {
 }
 
 /// An event for the pool; an error, in Consul's wording, if it is too large.
-pub fn to_gossip(event: &Event) -> Result<serf::Event, String> {
+pub fn to_gossip(event: &Event) -> Result<serf::Event, Refusal> {
     let id = event.id.to_string();
     let optional = [
         ("p", &event.payload[..]),
@@ -50,9 +51,9 @@ pub fn to_gossip(event: &Event) -> Result<serf::Event, String> {
     put_unsigned(&mut payload, VERSION);
     let name = format!("{PREFIX}{}", event.name);
     if name.len() + payload.len() > BYTES_MAX {
-        return Err(format!(
+        return Err(Refusal::Rejected(format!(
             "error broadcasting event: user event exceeds configured limit of {BYTES_MAX} bytes before encoding"
-        ));
+        )));
     }
     Ok(serf::Event { name, payload: payload.into() })
 }
@@ -135,6 +136,11 @@ mod tests {
     fn a_large_event_is_refused() {
         let of = |bytes| Event { payload: vec![0; bytes], ..event() };
         assert!(to_gossip(&of(300)).is_ok());
-        assert!(to_gossip(&of(500)).unwrap_err().ends_with("exceeds configured limit of 512 bytes before encoding"));
+        assert!(
+            to_gossip(&of(500))
+                .unwrap_err()
+                .to_string()
+                .ends_with("exceeds configured limit of 512 bytes before encoding")
+        );
     }
 }

@@ -7,6 +7,7 @@ use quorate_acl::Template;
 use quorate_state::{AclEntry, AclId, Grants, State, Token, Topic, fold, parse_id};
 use uuid::Uuid;
 
+use crate::InvalidRequest;
 use crate::permissions::AclFilter;
 
 /// A query about the ACL system. Answered by [`Answer::Acl`](super::Answer::Acl).
@@ -42,10 +43,10 @@ pub struct TokenFilter {
 
 impl AclQuery {
     /// The id by which an entry of this kind is looked up. The error doesn't repeat the text, which may be a secret.
-    pub fn parse_id(text: &str, kind: &str) -> Result<Uuid, String> {
+    pub fn parse_id(text: &str, kind: &str) -> Result<Uuid, InvalidRequest> {
         let problem =
             if text.len() == uuid::fmt::Hyphenated::LENGTH { "Invalid UUID" } else { "UUID must be 36 characters" };
-        parse_id(text).ok_or_else(|| format!("failed acl {kind} lookup: index error: {problem}"))
+        parse_id(text).ok_or_else(|| format!("failed acl {kind} lookup: index error: {problem}").into())
     }
 
     /// A token, then its roles, then its policies and theirs.

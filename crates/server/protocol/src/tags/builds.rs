@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use quorate_gossip::NotAdmitted;
 use quorate_state::{FORMAT_BASELINE, Format};
 
 use super::names::{BUILD, FORMAT, ID, PROGRAM, PROGRAM_AMONG_CONSUL, PROGRAM_IN_MIXED_WAN, Tags, value};
@@ -32,12 +33,13 @@ pub fn quorate_build(tags: &Tags) -> Option<QuorateBuild<'_>> {
 }
 
 /// Fails with a sentence if a member runs a Quorate from before the previous release.
-pub(super) fn check_not_outdated(name: &str, tags: &Tags) -> Result<(), String> {
+pub(super) fn check_not_outdated(name: &str, tags: &Tags) -> Result<(), NotAdmitted> {
     if quorate_build(tags).is_some() && value(tags, FORMAT).parse().is_ok_and(|it: Format| it < FORMAT_BASELINE) {
         return Err(format!(
             "{name:?} runs a Quorate before 0.1.3; upgrade all agents to 0.1.3 and run quorate operator upgrade \
              finalize before you start a later release"
-        ));
+        )
+        .into());
     }
     Ok(())
 }
@@ -58,14 +60,15 @@ pub(super) fn release(version: &str) -> Option<[u32; 3]> {
 
 /// Fails with a sentence, unless the member with this name runs a version of Consul that may call Quorate's servers.
 /// What a newer one sends is judged call by call.
-pub fn check_release(name: &str, version: &str) -> Result<(), String> {
+pub fn check_release(name: &str, version: &str) -> Result<(), NotAdmitted> {
     let [major, minor] = TESTED[0];
     if release(version).is_some_and(|release| release >= [major, minor, 0]) && !version.contains("ent") {
         return Ok(());
     }
     Err(format!(
         "{name:?} runs Consul {version:?}; Quorate's servers accept only the open edition from {major}.{minor} on"
-    ))
+    )
+    .into())
 }
 
 /// Whether a release of this version's series has ever been run with Quorate's servers.
@@ -74,7 +77,7 @@ pub fn is_tested(version: &str) -> bool {
 }
 
 /// Checks that the Consul release in a member's tags is accepted.
-pub fn check_build(name: &str, tags: &Tags) -> Result<(), String> {
+pub fn check_build(name: &str, tags: &Tags) -> Result<(), NotAdmitted> {
     check_release(name, version(value(tags, BUILD)))
 }
 

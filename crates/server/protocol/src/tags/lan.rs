@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use quorate_gossip::NotAdmitted;
 use uuid::Uuid;
 
 use super::builds::check_not_outdated;
@@ -129,10 +130,12 @@ impl Own {
         address: IpAddr,
         tags: &Tags,
         own: Option<Uuid>,
-    ) -> Result<(), String> {
+    ) -> Result<(), NotAdmitted> {
         let tag = |name| value(tags, name);
         if tag(ROLE).ends_with(IN_WAN) || tags.contains_key(PROGRAM_IN_MIXED_WAN) {
-            return Err(format!("{name:?} at {address} is in a WAN pool, and this is a LAN pool; check the port"));
+            return Err(
+                format!("{name:?} at {address} is in a WAN pool, and this is a LAN pool; check the port").into()
+            );
         }
         check_not_outdated(name, tags)?;
         match (kind, PoolKind::of(tags)) {
@@ -142,7 +145,8 @@ impl Own {
             (PoolKind::Consul, Some(PoolKind::Quorate)) => {
                 return Err(format!(
                     "{name:?} at {address} is in a pool of Quorate, and this pool has Consul's servers"
-                ));
+                )
+                .into());
             }
             // A plain serf agent takes part in gossip only.
             (_, None) if tag(PROGRAM).is_empty() => return Ok(()),
@@ -151,13 +155,14 @@ impl Own {
         let there = tag(DATACENTER).trim_end_matches(NOT_CONSUL);
         let here = &self.datacenter;
         if there != here {
-            return Err(format!("{name:?} at {address} is in datacenter {there:?}, and this pool in {here:?}"));
+            return Err(format!("{name:?} at {address} is in datacenter {there:?}, and this pool in {here:?}").into());
         }
         match (own, Uuid::try_parse(tag(CLUSTER)).ok()) {
             (Some(own), Some(other)) if own != other => Err(format!(
                 "server {name:?} at {address} belongs to a different cluster ({other}, not {own}); to add it to this \
                  one, move its data directory aside first"
-            )),
+            )
+            .into()),
             _ => Ok(()),
         }
     }

@@ -78,17 +78,20 @@ fn strangers_are_refused_with_the_reason() {
     };
     let refusal = |tags: &Tags| admit(tags).unwrap_err();
     assert_eq!((admit(&own(None).tags()), admit(&cluster(1).tags())), (Ok(()), Ok(())));
-    assert!(refusal(&cluster(2).tags()).contains("belongs to a different cluster"));
+    assert!(refusal(&cluster(2).tags()).to_string().contains("belongs to a different cluster"));
     let elsewhere = Own { datacenter: "dc2".into(), ..own(None) };
-    assert!(refusal(&elsewhere.tags()).contains("in datacenter \"dc2\""));
+    assert!(refusal(&elsewhere.tags()).to_string().contains("in datacenter \"dc2\""));
     let [previous, outdated] = [17, 12].map(|format_newest| Own { format_newest, ..cluster(1) });
     assert_eq!((admit(&previous.tags()), wan_datacenter("n2", &previous.wan_tags(None))), (Ok(()), Ok("dc1")));
     for refusal in [refusal(&outdated.tags()), wan_datacenter("n2", &outdated.wan_tags(None)).unwrap_err()] {
-        assert!(refusal.starts_with("\"n2\" runs a Quorate before 0.1.3; upgrade all agents to 0.1.3"), "{refusal}");
+        assert!(
+            refusal.to_string().starts_with("\"n2\" runs a Quorate before 0.1.3; upgrade all agents to 0.1.3"),
+            "{refusal}"
+        );
     }
     assert_eq!(admit(&Tags::from([("role".into(), "web".into())])), Ok(()), "serf agents may join");
     let consul = Tags::from([("role".into(), "consul".into()), ("build".into(), "1.13.9:a".into())]);
-    assert_eq!(refusal(&consul), "\"n2\" at 10.0.0.2 is an agent of Consul; each needs a pool of its own");
+    assert_eq!(refusal(&consul).to_string(), "\"n2\" at 10.0.0.2 is an agent of Consul; each needs a pool of its own");
 }
 
 #[test]

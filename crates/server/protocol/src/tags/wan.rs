@@ -3,6 +3,7 @@
 use quorate_base::names::is_datacenter_name;
 use std::net::SocketAddr;
 
+use quorate_gossip::NotAdmitted;
 use uuid::Uuid;
 
 use super::builds::check_not_outdated;
@@ -27,7 +28,7 @@ pub const FEDERATION: &str = "federation";
 pub const JOINING: &str = "joining";
 
 /// The datacenter of a member of the WAN pool, or why it doesn't belong there.
-pub fn wan_datacenter<'a>(name: &str, tags: &'a Tags) -> Result<&'a str, String> {
+pub fn wan_datacenter<'a>(name: &str, tags: &'a Tags) -> Result<&'a str, NotAdmitted> {
     let tag = |name| value(tags, name);
     let datacenter = tag(DATACENTER).trim_end_matches(NOT_CONSUL);
     let is_in_wan = match is_of_consul(tags) {
@@ -35,9 +36,9 @@ pub fn wan_datacenter<'a>(name: &str, tags: &'a Tags) -> Result<&'a str, String>
         false => tag(ROLE).strip_suffix(IN_WAN) == Some(SERVER) || tags.contains_key(PROGRAM_IN_MIXED_WAN),
     };
     if !is_in_wan {
-        Err(format!("Member '{name}' is not a server in a WAN pool; join a server's ports.serf_wan"))
+        Err(format!("Member '{name}' is not a server in a WAN pool; join a server's ports.serf_wan").into())
     } else if !is_datacenter_name(datacenter) {
-        Err(format!("{datacenter:?} is not the name of a datacenter"))
+        Err(format!("{datacenter:?} is not the name of a datacenter").into())
     } else {
         check_not_outdated(name, tags).map(|()| datacenter)
     }

@@ -33,16 +33,16 @@ impl State {
         match written {
             Ok(Some(entry)) => Response::Acl(self.acl_named(entry)),
             Ok(None) => Response::Done,
-            Err(reason) => Response::Refused(Refusal::Invalid(reason)),
+            Err(refusal) => Response::Refused(refusal),
         }
     }
 
     /// Why the ACL system can't be bootstrapped with this reset index, if it can't.
-    pub fn check_bootstrap(&self, reset: Option<Index>) -> Result<(), String> {
+    pub fn check_bootstrap(&self, reset: Option<Index>) -> Result<(), Refusal> {
         match (self.acl.bootstrapped, reset) {
-            (Some(last), None) => Err(format!("ACL bootstrap no longer allowed (reset index: {last})")),
+            (Some(last), None) => Err(format!("ACL bootstrap no longer allowed (reset index: {last})").into()),
             (Some(last), Some(given)) if given != last => {
-                Err(format!("Invalid bootstrap reset index (specified {given}, reset index: {last})"))
+                Err(format!("Invalid bootstrap reset index (specified {given}, reset index: {last})").into())
             }
             _ => Ok(()),
         }
@@ -65,12 +65,12 @@ impl State {
         }
         match &entry {
             AclEntry::Token(token) => self.check_new_token(token)?,
-            _ if self.acl.get(&entry.id()).is_some() => return Err("it was created just now; try again".to_owned()),
+            _ if self.acl.get(&entry.id()).is_some() => return Err("it was created just now; try again".into()),
             AclEntry::Policy(policy) if self.acl.is_taken(&entry) => {
-                return Err(format!("Invalid Policy: A Policy with Name {} already exists", quote(&policy.name)));
+                return Err(format!("Invalid Policy: A Policy with Name {} already exists", quote(&policy.name)).into());
             }
             AclEntry::Role(role) if self.acl.is_taken(&entry) => {
-                return Err(format!("Invalid Role: A Role with Name {} already exists", quote(&role.name)));
+                return Err(format!("Invalid Role: A Role with Name {} already exists", quote(&role.name)).into());
             }
             AclEntry::BindingRule(rule) => self.check_method(&rule.auth_method)?,
             _ => {}
@@ -85,16 +85,18 @@ impl State {
                 || parse_id(text).is_some_and(|id| self.token(id).is_some())
         };
         if is_in_use(&token.accessor.to_string()) {
-            return Err("Invalid Token: AccessorID is already in use".to_owned());
+            return Err("Invalid Token: AccessorID is already in use".into());
         }
         if is_in_use(&token.secret.exposed) || parse_id(&token.secret.exposed) == Some(token.accessor) {
-            return Err("Invalid Token: SecretID is already in use".to_owned());
+            return Err("Invalid Token: SecretID is already in use".into());
         }
         if token.auth_method.is_empty() { Ok(()) } else { self.check_method(&token.auth_method) }
     }
 
     fn check_method(&self, name: &str) -> Outcome {
-        self.auth_method(name).map(drop).ok_or_else(|| format!("cannot find auth method with name {}", quote(name)))
+        self.auth_method(name)
+            .map(drop)
+            .ok_or_else(|| format!("cannot find auth method with name {}", quote(name)).into())
     }
 
     fn update_acl(&mut self, mut entry: AclEntry, effects: &mut Effects) -> Outcome<AclEntry> {
@@ -104,14 +106,14 @@ impl State {
         match (&mut entry, &old) {
             (AclEntry::Token(token), AclEntry::Token(old)) => carry_over_token(Arc::make_mut(token), old)?,
             (AclEntry::Policy(policy), _) if is_taken => {
-                return Err(format!("Invalid Policy: A policy with name {} already exists", quote(&policy.name)));
+                return Err(format!("Invalid Policy: A policy with name {} already exists", quote(&policy.name)).into());
             }
             (AclEntry::Policy(policy), AclEntry::Policy(old)) => self.check_built_in(policy, old)?,
             (AclEntry::Role(role), _) if is_taken => {
-                return Err(format!("Invalid Role: A role with name {} already exists", quote(&role.name)));
+                return Err(format!("Invalid Role: A role with name {} already exists", quote(&role.name)).into());
             }
             (AclEntry::AuthMethod(method), AclEntry::AuthMethod(old)) if method.kind != old.kind => {
-                return Err("the Type field of an Auth Method is immutable".to_owned());
+                return Err("the Type field of an Auth Method is immutable".into());
             }
             (AclEntry::BindingRule(rule), AclEntry::BindingRule(old)) => check_same_method(rule, old)?,
             _ => {}
@@ -149,10 +151,10 @@ impl State {
     fn check_built_in(&self, policy: &Policy, old: &Policy) -> Outcome {
         match self.protected_policy(policy.id) {
             Some(name) if !policy.datacenters.is_empty() => {
-                Err(format!("Changing the Datacenters of the builtin {name} policy is not permitted"))
+                Err(format!("Changing the Datacenters of the builtin {name} policy is not permitted").into())
             }
             Some(name) if policy.rules != old.rules => {
-                Err(format!("Changing the Rules for the builtin {name} policy is not permitted"))
+                Err(format!("Changing the Rules for the builtin {name} policy is not permitted").into())
             }
             _ => Ok(()),
         }
@@ -162,10 +164,10 @@ impl State {
         if let AclId::Policy(id) = id
             && let Some(name) = self.protected_policy(*id)
         {
-            return Err(format!("Delete operation not permitted on the builtin {name} policy"));
+            return Err(format!("Delete operation not permitted on the builtin {name} policy").into());
         }
         match id {
-            AclId::Token(ANONYMOUS_TOKEN) => Err("Delete operation not permitted on the anonymous token".to_owned()),
+            AclId::Token(ANONYMOUS_TOKEN) => Err("Delete operation not permitted on the anonymous token".into()),
             AclId::Token(accessor) if self.token(*accessor).is_none() => {
                 self.revoke_unknown(*accessor, effects);
                 Ok(())
@@ -255,16 +257,16 @@ fn resolved(links: &[Link], kind: &str, find: impl Fn(&Link) -> Option<Uuid>) ->
 fn carry_over_token(token: &mut Token, old: &Token) -> Outcome {
     let accessor = token.accessor;
     if !token.secret.exposed.is_empty() && token.secret.digest() != old.secret.digest() {
-        return Err("Changing a token's SecretID is not permitted".to_owned());
+        return Err("Changing a token's SecretID is not permitted".into());
     }
     if token.is_local != old.is_local {
-        return Err(format!("Cannot toggle local mode of {accessor}"));
+        return Err(format!("Cannot toggle local mode of {accessor}").into());
     }
     if !token.auth_method.is_empty() && token.auth_method != old.auth_method {
-        return Err(format!("Cannot change AuthMethod of {accessor}"));
+        return Err(format!("Cannot change AuthMethod of {accessor}").into());
     }
     if token.expires_ns.is_some() && token.expires_ns != old.expires_ns {
-        return Err(format!("Cannot change expiration time of {accessor}"));
+        return Err(format!("Cannot change expiration time of {accessor}").into());
     }
     let description = std::mem::take(&mut token.description);
     let grants = std::mem::take(&mut token.grants);
@@ -275,6 +277,6 @@ fn carry_over_token(token: &mut Token, old: &Token) -> Outcome {
 fn check_same_method(rule: &BindingRule, old: &BindingRule) -> Outcome {
     match rule.auth_method == old.auth_method {
         true => Ok(()),
-        false => Err("the AuthMethod field of an Binding Rule is immutable".to_owned()),
+        false => Err("the AuthMethod field of an Binding Rule is immutable".into()),
     }
 }

@@ -13,10 +13,10 @@ impl State {
     /// depend on it end.
     pub(super) fn put_check(&mut self, mut check: Check, effects: &mut Effects) -> Outcome {
         if check.node.is_empty() || check.id.is_empty() {
-            return Err("failed health check lookup: index error: object is missing a value for this index".to_owned());
+            return Err("failed health check lookup: index error: object is missing a value for this index".into());
         }
         if self.node(&check.node).is_none() {
-            return Err("Missing node registration".to_owned());
+            return Err("Missing node registration".into());
         }
         if !check.service_id.is_empty() {
             let service = self.service_on(&check.node, &check.service_id);

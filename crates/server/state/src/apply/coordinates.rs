@@ -12,7 +12,7 @@ impl State {
     pub(super) fn update_coordinates(&mut self, updates: Vec<NodeCoordinate>, effects: &mut Effects) -> Outcome {
         let count = updates.len();
         if count > COORDINATES_MAX {
-            return Err(format!("{count} coordinates in one command exceed the limit of {COORDINATES_MAX}"));
+            return Err(format!("{count} coordinates in one command exceed the limit of {COORDINATES_MAX}").into());
         }
         for update in updates {
             if self.node(&update.node).is_none() || !update.coordinate.is_valid() {

@@ -139,7 +139,8 @@ impl State {
                 let owner = &cursor.source;
                 return Err(format!(
                     "the keys under {prefix:?} are a read-only copy; write them in datacenter {owner:?}"
-                ));
+                )
+                .into());
             }
         }
         Ok(())
@@ -148,7 +149,9 @@ impl State {
     /// Checks that each key operation of a transaction may be written in this datacenter.
     pub(super) fn check_steps_writable(&self, steps: &[TxnOperation]) -> Result<(), Vec<TxnError>> {
         let refused = steps.iter().enumerate().filter_map(|(operation, step)| match step {
-            TxnOperation::Key(step) => Some(TxnError { operation, reason: self.check_writable(step).err()? }),
+            TxnOperation::Key(step) => {
+                Some(TxnError { operation, reason: self.check_writable(step).err()?.to_string() })
+            }
             _ => None,
         });
         let errors: Vec<TxnError> = refused.collect();

@@ -12,7 +12,8 @@ impl State {
         if format > FORMAT_NEWEST {
             return Err(format!(
                 "format {format} can't be activated: this Quorate knows formats up to {FORMAT_NEWEST}"
-            ));
+            )
+            .into());
         }
         self.upgrade_to(format, effects);
         Ok(())

@@ -14,8 +14,8 @@ type Written = Option<Arc<KeyEntry>>;
 impl State {
     /// Applies a single verb, outside a transaction.
     pub(super) fn apply_key(&mut self, operation: KeyOperation, effects: &mut Effects) -> Response {
-        if let Err(reason) = self.check_writable(&operation) {
-            return refused(&reason);
+        if let Err(refusal) = self.check_writable(&operation) {
+            return Response::Refused(refusal);
         }
         let KeyOperation { key, verb } = operation;
         if key.as_bytes().is_empty() && verb != KeyVerb::DeleteTree {

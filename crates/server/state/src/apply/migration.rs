@@ -23,10 +23,10 @@ impl State {
     pub(super) fn migrate(&mut self, epoch: u64, step: MigrationStep, effects: &mut Effects) -> Outcome {
         let mut record = self.migration.as_deref().cloned().unwrap_or_default();
         if record.is_finished {
-            return Err("the migration is finished".to_owned());
+            return Err("the migration is finished".into());
         }
         if epoch != record.status.epoch {
-            return Err(format!("the migration is in epoch {}, not {epoch}", record.status.epoch));
+            return Err(format!("the migration is in epoch {}, not {epoch}", record.status.epoch).into());
         }
         match step {
             MigrationStep::Restore(step) => return self.restore_from_consul(record, step, effects),
@@ -39,7 +39,7 @@ impl State {
                 (record.status.phase, record.status.hold_ms, record.note) = (phase, hold_ms, note);
             }
             MigrationStep::Upload(_) | MigrationStep::HandBack if record.status.phase != Phase::ToConsul => {
-                return Err("the data is not moving to Consul".to_owned());
+                return Err("the data is not moving to Consul".into());
             }
             MigrationStep::Upload(server) => record.unconfirmed = server,
             MigrationStep::HandBack => {
@@ -47,7 +47,7 @@ impl State {
                     (Phase::Consul, self.index(), None);
             }
             MigrationStep::Finish if record.status.phase != Phase::Quorate => {
-                return Err("a migration can be finished only while Quorate's servers serve".to_owned());
+                return Err("a migration can be finished only while Quorate's servers serve".into());
             }
             MigrationStep::Finish => record.is_finished = true,
         }
@@ -59,7 +59,7 @@ impl State {
 
     fn restore_from_consul(&mut self, mut record: Migration, step: RestoreStep, effects: &mut Effects) -> Outcome {
         if record.status.phase.is_at_quorate() {
-            return Err("Quorate's servers already have the data".to_owned());
+            return Err("Quorate's servers already have the data".into());
         }
         if matches!(step, RestoreStep::Commit { .. }) {
             record.restored_in = Some(record.status.epoch);
@@ -79,5 +79,5 @@ fn check_entry(Migration { status, restored_in, .. }: &Migration, next: Phase) -
         (Phase::Consul | Phase::ToQuorate, _) => "Consul's servers have the data",
         (Phase::Quorate | Phase::ToConsul, _) => "Quorate's servers have the data",
     };
-    Err(problem.to_owned())
+    Err(problem.into())
 }

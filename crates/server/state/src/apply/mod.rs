@@ -38,7 +38,7 @@ pub use services::{validate_meta, validate_tags};
 pub use txn::TXN_ANSWER_BYTES_MAX;
 
 /// The outcome of a step: its result, or why it was refused, worded as clients expect.
-pub(crate) type Outcome<T = ()> = Result<T, String>;
+pub(crate) type Outcome<T = ()> = Result<T, Refusal>;
 
 impl State {
     /// Carries out a command, returns its response and adds what it touched to `changes`. `log_index` is the command's
@@ -165,6 +165,6 @@ impl State {
 fn done(outcome: Outcome) -> Response {
     match outcome {
         Ok(()) => Response::Done,
-        Err(reason) => Response::Refused(Refusal::Invalid(reason)),
+        Err(refusal) => Response::Refused(refusal),
     }
 }

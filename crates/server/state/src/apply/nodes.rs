@@ -76,7 +76,8 @@ impl State {
         Err(format!(
             "Node name {} is reserved by node {} with name {} ({})",
             node.name, other.id, other.name, other.address
-        ))
+        )
+        .into())
     }
 
     /// Removes a node if it exists, with its services, checks, sessions and coordinates.
@@ -119,7 +120,8 @@ fn validate_size(node: &Node) -> Outcome {
         return Err(format!(
             "The addresses and metadata of node {} take {bytes} bytes, and the limit is {NODE_BYTES_MAX}",
             quote(&node.name)
-        ));
+        )
+        .into());
     }
     Ok(())
 }

@@ -29,10 +29,10 @@ impl State {
         if let Some(old) = self.queries.get(query.id) {
             // A proposal may arrive twice, if its sender couldn't see whether the first one was applied.
             query.stamp = old.stamp;
-            return if **old == query { Ok(()) } else { Err(format!("Prepared query '{}' exists", query.id)) };
+            return if **old == query { Ok(()) } else { Err(format!("Prepared query '{}' exists", query.id).into()) };
         }
         if self.queries.len() >= QUERIES_MAX {
-            return Err(format!("There are {QUERIES_MAX} prepared queries, which is the limit"));
+            return Err(format!("There are {QUERIES_MAX} prepared queries, which is the limit").into());
         }
         query.stamp.created = effects.index;
         self.put_query(query, effects)
@@ -73,15 +73,17 @@ impl State {
         let name = &query.name;
         if self.queries.is_name_taken(query) {
             return Err(match &**name {
-                "" => "a query template with an empty name already exists".to_owned(),
-                name => format!("name '{name}' aliases an existing query name"),
+                "" => "a query template with an empty name already exists".into(),
+                name => format!("name '{name}' aliases an existing query name").into(),
             });
         }
         if parse_id(name).is_some_and(|id| self.queries.get(id).is_some()) {
-            return Err(format!("name '{name}' aliases an existing query ID"));
+            return Err(format!("name '{name}' aliases an existing query ID").into());
         }
         match query.session {
-            Some(id) if self.sessions.get(id).is_none() => Err(Refusal::InvalidSession(id.to_string()).to_string()),
+            Some(id) if self.sessions.get(id).is_none() => {
+                Err(Refusal::InvalidSession(id.to_string()).to_string().into())
+            }
             _ => Ok(()),
         }
     }
@@ -92,18 +94,18 @@ fn missing(id: Uuid) -> String {
 }
 
 /// Refuses a query that no state would accept, worded as clients expect.
-pub fn validate_query(query: &PreparedQuery) -> Result<(), String> {
+pub fn validate_query(query: &PreparedQuery) -> Result<(), Refusal> {
     validate_size(query)
         .and_then(|()| validate_owner(query))
         .and_then(|()| validate_selector(&query.selector))
         .and_then(|()| validate_ttl(&query.dns_ttl))
-        .map_err(|reason| format!("Invalid prepared query: {reason}"))
+        .map_err(|reason| format!("Invalid prepared query: {reason}").into())
 }
 
 fn validate_size(query: &PreparedQuery) -> Outcome {
     let PreparedQuery { name, token, template, selector, dns_ttl, .. } = query;
     if name.len() > QUERY_NAME_BYTES_MAX {
-        return Err(format!("its name has {} bytes, and the limit is {QUERY_NAME_BYTES_MAX}", name.len()));
+        return Err(format!("its name has {} bytes, and the limit is {QUERY_NAME_BYTES_MAX}", name.len()).into());
     }
     let Selector { service, failover, ignored_checks, near, tags, node_meta, service_meta, peer, .. } = selector;
     let targets = failover.targets.iter().flatten();
@@ -114,42 +116,43 @@ fn validate_size(query: &PreparedQuery) -> Outcome {
         .chain(targets.flat_map(|target| [&target.peer, &target.datacenter, &target.partition, &target.namespace]));
     match texts.map(|text| TEXT_BYTES + text.len()).sum() {
         0..=QUERY_BYTES_MAX => Ok(()),
-        bytes => Err(format!("it takes {bytes} bytes, and the limit is {QUERY_BYTES_MAX}")),
+        bytes => Err(format!("it takes {bytes} bytes, and the limit is {QUERY_BYTES_MAX}").into()),
     }
 }
 
 fn validate_owner(query: &PreparedQuery) -> Outcome {
     // Anybody may create a query without a name, so something has to clean it up.
     if query.name.is_empty() && !query.is_template() && query.session.is_none() {
-        return Err("Must be bound to a session".to_owned());
+        return Err("Must be bound to a session".into());
     }
     if query.token.exposed == REDACTED {
         return Err(format!(
             "Bad Token '{REDACTED}', it looks like a query definition with a redacted token was submitted"
-        ));
+        )
+        .into());
     }
     Ok(())
 }
 
 fn validate_selector(selector: &Selector) -> Outcome {
     if selector.service.is_empty() {
-        return Err("Must provide a Service name to query".to_owned());
+        return Err("Must provide a Service name to query".into());
     }
     let Failover { nearest, datacenters, targets } = &selector.failover;
     if *nearest < 0 {
-        return Err(format!("Bad NearestN '{nearest}', must be >= 0"));
+        return Err(format!("Bad NearestN '{nearest}', must be >= 0").into());
     }
     let has_datacenters = *nearest > 0 || datacenters.as_ref().is_some_and(|list| !list.is_empty());
     if has_datacenters && targets.as_ref().is_some_and(|list| !list.is_empty()) {
-        return Err("Targets cannot be populated with NearestN or Datacenters".to_owned());
+        return Err("Targets cannot be populated with NearestN or Datacenters".into());
     }
     selector.node_meta.iter().try_for_each(|meta| validate_meta(meta, &|_| true))
 }
 
 fn validate_ttl(text: &str) -> Outcome {
     match GoDuration::parse(text) {
-        Ok(GoDuration(ns)) if ns < 0 => Err(format!("DNS TTL '{ns}', must be >=0")),
-        Err(error) if !text.is_empty() => Err(format!("Bad DNS TTL '{text}': {error}")),
+        Ok(GoDuration(ns)) if ns < 0 => Err(format!("DNS TTL '{ns}', must be >=0").into()),
+        Err(error) if !text.is_empty() => Err(format!("Bad DNS TTL '{text}': {error}").into()),
         _ => Ok(()),
     }
 }

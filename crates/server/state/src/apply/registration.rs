@@ -34,7 +34,7 @@ impl State {
         let Registration { node, skip_node_update, service, checks } = registration;
         validate_node(node)?;
         if node.address.is_empty() && !*skip_node_update {
-            return Err("Must provide address if SkipNodeUpdate is not set".to_owned());
+            return Err("Must provide address if SkipNodeUpdate is not set".into());
         }
         if let Some(service) = service {
             service.node.clone_from(&node.name);
@@ -49,11 +49,12 @@ impl State {
                 return Err(format!(
                     "Node '{}' for check '{}' doesn't match register request node '{}'",
                     check.node, check.id, node.name
-                ));
+                )
+                .into());
             }
             let with_it = service.as_ref().is_some_and(|service| service.id == check.service_id);
             if !check.service_id.is_empty() && !with_it && !self.has_service_exactly(&node.name, &check.service_id) {
-                return Err(format!("Unknown service ID '{}' for check ID '{}'", check.service_id, check.id));
+                return Err(format!("Unknown service ID '{}' for check ID '{}'", check.service_id, check.id).into());
             }
         }
         Ok(())
@@ -67,7 +68,7 @@ impl State {
     pub(super) fn deregister(&mut self, what: &Deregistration, effects: &mut Effects) -> Outcome {
         let Deregistration { node, service_id, check_id } = what;
         if node.is_empty() {
-            return Err("Must provide node".to_owned());
+            return Err("Must provide node".into());
         }
         if !service_id.is_empty() {
             self.remove_service(node, service_id, effects);
@@ -83,12 +84,12 @@ impl State {
 /// Refuses an invalid node.
 pub(super) fn validate_node(node: &Node) -> Outcome {
     if node.name.is_empty() {
-        return Err("Must provide node".to_owned());
+        return Err("Must provide node".into());
     }
     if node.id.is_empty() {
         return Ok(());
     }
-    validate_uuid(&node.id).map_err(|reason| format!("Bad node ID: {reason}"))
+    validate_uuid(&node.id).map_err(|reason| format!("Bad node ID: {reason}").into())
 }
 
 /// Refuses anything but a UUID in the usual form, in Consul's words.
@@ -97,17 +98,17 @@ fn validate_uuid(text: &str) -> Outcome {
     const HYPHENS: [usize; 4] = [8, 13, 18, 23];
     let bytes = text.as_bytes();
     if bytes.len() != LENGTH {
-        return Err("uuid string is wrong length".to_owned());
+        return Err("uuid string is wrong length".into());
     }
     if HYPHENS.iter().any(|at| bytes[*at] != b'-') {
-        return Err("uuid is improperly formatted".to_owned());
+        return Err("uuid is improperly formatted".into());
     }
     let digits = bytes.iter().enumerate().filter(|(at, _)| !HYPHENS.contains(at));
     match digits.map(|(_, byte)| *byte).find(|byte| !byte.is_ascii_hexdigit()) {
         None => Ok(()),
         Some(byte) => {
             let character = char::from(byte);
-            Err(format!("encoding/hex: invalid byte: U+{byte:04X} '{character}'"))
+            Err(format!("encoding/hex: invalid byte: U+{byte:04X} '{character}'").into())
         }
     }
 }
@@ -118,10 +119,10 @@ pub(super) fn prepare_service(service: &mut Service) -> Outcome {
         service.id.clone_from(&service.name);
     }
     if !service.id.is_empty() && service.name.is_empty() {
-        return Err("Must provide service name (Service.Service) when service ID is provided".to_owned());
+        return Err("Must provide service name (Service.Service) when service ID is provided".into());
     }
     if matches!(&*service.address, "0.0.0.0" | "::" | "[::]") {
-        return Err("Invalid service address".to_owned());
+        return Err("Invalid service address".into());
     }
     Ok(())
 }

@@ -47,7 +47,7 @@ impl State {
     fn add_to_restore(&mut self, id: Uuid, number: u64, records: Vec<Record>) -> Outcome {
         let staging = self.staging.as_mut().filter(|staging| staging.id == id).ok_or_else(|| not_in_progress(id))?;
         if number > staging.steps {
-            return Err(format!("step {number} of restore {id} arrived when step {} was due", staging.steps));
+            return Err(format!("step {number} of restore {id} arrived when step {} was due", staging.steps).into());
         }
         if number < staging.steps {
             // A repeated proposal, from a sender that couldn't see whether the first one was applied.
@@ -79,14 +79,14 @@ impl State {
     fn commit_restore(&mut self, id: Uuid, steps: u64, effects: &mut Effects) -> Outcome {
         let staging = self.staging.as_ref().filter(|staging| staging.id == id).ok_or_else(|| not_in_progress(id))?;
         if staging.steps != steps {
-            return Err(format!("restore {id} ends after {steps} steps, but {} arrived", staging.steps));
+            return Err(format!("restore {id} ends after {steps} steps, but {} arrived", staging.steps).into());
         }
         // The federation belongs to the cluster, not to the archive.
         let staged = Self { federated: self.federated.clone(), ..staging.state.clone() };
         let mut restored = StateBuilder::continuing(staged).finish();
         let saved = restored.header;
         if saved.index >= INDEX_MAX {
-            return Err(format!("restore {id} has index {}, and the limit is {INDEX_MAX}", saved.index));
+            return Err(format!("restore {id} has index {}, and the limit is {INDEX_MAX}", saved.index).into());
         }
         let index = effects.index.max(saved.index + 1);
         let clock_ms = self.header.clock_ms;

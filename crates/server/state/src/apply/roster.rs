@@ -26,8 +26,8 @@ impl State {
                 Ok(())
             }
         };
-        if let Err(reason) = changed {
-            return Response::Refused(Refusal::Invalid(reason));
+        if let Err(refusal) = changed {
+            return Response::Refused(refusal);
         }
         self.roster = Some(Arc::new(roster));
         Response::Done
@@ -77,23 +77,23 @@ impl State {
 }
 
 impl Roster {
-    fn add_token(&mut self, token: JoinToken, now_ms: u64) -> Result<(), String> {
+    fn add_token(&mut self, token: JoinToken, now_ms: u64) -> Result<(), Refusal> {
         self.tokens.retain(|old| old.expires_ms > now_ms);
         if self.token(token.id).is_some() {
             return Ok(());
         }
         if self.tokens.len() >= JOIN_TOKENS_MAX {
-            return Err(format!("there are {JOIN_TOKENS_MAX} join tokens, which is the limit; revoke some"));
+            return Err(format!("there are {JOIN_TOKENS_MAX} join tokens, which is the limit; revoke some").into());
         }
         self.tokens.push(token);
         Ok(())
     }
 
-    fn join(&mut self, node: JoinedNode) -> Result<(), String> {
+    fn join(&mut self, node: JoinedNode) -> Result<(), Refusal> {
         match self.node(&node.name) {
             Some(known) if known.id == node.id => return Ok(()),
             None if self.nodes.len() >= JOINED_NODES_MAX => {
-                return Err(format!("{JOINED_NODES_MAX} nodes have joined, which is the limit; remove some"));
+                return Err(format!("{JOINED_NODES_MAX} nodes have joined, which is the limit; remove some").into());
             }
             _ => {}
         }
@@ -110,7 +110,7 @@ impl Roster {
         Ok(())
     }
 
-    fn use_token(&mut self, id: Option<Uuid>) -> Result<(), String> {
+    fn use_token(&mut self, id: Option<Uuid>) -> Result<(), Refusal> {
         let Some(id) = id else { return Ok(()) };
         let token = self.tokens.iter_mut().find(|token| token.id == id).ok_or("the join token was revoked")?;
         if let Some(left) = &mut token.uses_left {
@@ -119,12 +119,12 @@ impl Roster {
         Ok(())
     }
 
-    fn federate(&mut self, Federate { replaces, access, token, is_removal }: Federate) -> Result<(), String> {
+    fn federate(&mut self, Federate { replaces, access, token, is_removal }: Federate) -> Result<(), Refusal> {
         if self.federation.as_ref().map(|old| old.version) != replaces {
-            return Err("the list of datacenters has just changed; try again".to_owned());
+            return Err("the list of datacenters has just changed; try again".into());
         }
         if access.datacenters.len() > JOINED_DATACENTERS_MAX {
-            return Err(format!("{JOINED_DATACENTERS_MAX} datacenters have joined, which is the limit"));
+            return Err(format!("{JOINED_DATACENTERS_MAX} datacenters have joined, which is the limit").into());
         }
         self.use_token(token)?;
         self.removals += u64::from(is_removal);
@@ -172,7 +172,7 @@ mod tests {
         }
         assert_eq!(
             roster.join(JoinedNode { token: Some(id), ..node(3, "c") }).unwrap_err(),
-            "the join token is used up"
+            "the join token is used up".into()
         );
         assert_eq!(roster.nodes.len(), 2);
     }

@@ -7,7 +7,7 @@ use crate::apply::Outcome;
 use crate::effects::{Aspect, Effects};
 use crate::history::{Action, Event};
 use crate::tables::fold;
-use crate::{Service, Stamp, State, Topic, Weights, upgrade};
+use crate::{Refusal, Service, Stamp, State, Topic, Weights, upgrade};
 
 /// How many pairs a service's metadata may have, and how long keys and values may be. These are Consul's limits.
 const META_PAIRS_MAX: usize = 64;
@@ -39,7 +39,7 @@ impl State {
             validate_tags(&service.id, &service.tags)?;
         }
         if self.node(&service.node).is_none() {
-            return Err("Missing node registration".to_owned());
+            return Err("Missing node registration".into());
         }
         service.weights = usable(service.weights);
         self.tag_with_virtual_ips(&mut service, effects);
@@ -105,21 +105,22 @@ fn usable(weights: Weights) -> Weights {
 }
 
 /// Refuses tags that are too long in total.
-pub fn validate_tags(service_id: &str, tags: &[String]) -> Result<(), String> {
+pub fn validate_tags(service_id: &str, tags: &[String]) -> Result<(), Refusal> {
     let bytes: usize = tags.iter().map(|tag| tag.len() + QUOTES_AND_COMMA).sum();
     if bytes > TAGS_BYTES_MAX {
         return Err(format!(
             "The tags of service '{service_id}' take {bytes} bytes, and the limit is {TAGS_BYTES_MAX}"
-        ));
+        )
+        .into());
     }
     Ok(())
 }
 
 /// Refuses invalid metadata. `is_allowed` says which of the reserved keys may be used.
-pub fn validate_meta(meta: &BTreeMap<String, String>, is_allowed: &dyn Fn(&str) -> bool) -> Result<(), String> {
+pub fn validate_meta(meta: &BTreeMap<String, String>, is_allowed: &dyn Fn(&str) -> bool) -> Result<(), Refusal> {
     if meta.len() > META_PAIRS_MAX {
         // Consul says "Node" for services, too.
-        return Err(format!("Node metadata cannot contain more than {META_PAIRS_MAX} key/value pairs"));
+        return Err(format!("Node metadata cannot contain more than {META_PAIRS_MAX} key/value pairs").into());
     }
     for (key, value) in meta {
         validate_meta_pair(key, value, is_allowed)
@@ -130,19 +131,19 @@ pub fn validate_meta(meta: &BTreeMap<String, String>, is_allowed: &dyn Fn(&str) 
 
 fn validate_meta_pair(key: &str, value: &str, is_allowed: &dyn Fn(&str) -> bool) -> Outcome {
     if key.is_empty() {
-        return Err("Key cannot be blank".to_owned());
+        return Err("Key cannot be blank".into());
     }
     if !key.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-')) {
-        return Err("Key contains invalid characters".to_owned());
+        return Err("Key contains invalid characters".into());
     }
     if key.len() > META_KEY_BYTES_MAX {
-        return Err(format!("Key is too long (limit: {META_KEY_BYTES_MAX} characters)"));
+        return Err(format!("Key is too long (limit: {META_KEY_BYTES_MAX} characters)").into());
     }
     if key.starts_with(META_KEY_RESERVED) && !is_allowed(key) {
-        return Err(format!("Key prefix '{META_KEY_RESERVED}' is reserved for internal use"));
+        return Err(format!("Key prefix '{META_KEY_RESERVED}' is reserved for internal use").into());
     }
     if value.len() > META_VALUE_BYTES_MAX {
-        return Err(format!("Value is too long (limit: {META_VALUE_BYTES_MAX} characters)"));
+        return Err(format!("Value is too long (limit: {META_VALUE_BYTES_MAX} characters)").into());
     }
     Ok(())
 }

@@ -24,8 +24,8 @@ impl State {
             session.stamp = old.stamp;
             return if **old == session { Response::Session(id) } else { refused(format!("Session '{id}' exists")) };
         }
-        if let Err(reason) = self.can_live(&session) {
-            return refused(reason);
+        if let Err(refusal) = self.can_live(&session) {
+            return Response::Refused(refusal);
         }
         session.stamp = Stamp { created: effects.index, modified: effects.index };
         touch(&session, effects);
@@ -42,19 +42,19 @@ impl State {
         ids.take_while(|_| self.follows(upgrade::SESSION_CHECKS)).filter_map(|id| self.check(&session.node, id))
     }
 
-    fn can_live(&self, session: &Session) -> Result<(), String> {
+    fn can_live(&self, session: &Session) -> Result<(), Refusal> {
         if self.node(&session.node).is_none() {
-            return Err("Missing node registration".to_owned());
+            return Err("Missing node registration".into());
         }
         let following: BTreeSet<_> = self.checks_following(session).map(|check| &check.id).collect();
         for id in session.all_checks() {
             if id.is_empty() {
-                return Err("failed check lookup: index error: object is missing a value for this index".to_owned());
+                return Err("failed check lookup: index error: object is missing a value for this index".into());
             }
             match self.check(&session.node, id) {
-                None => return Err(format!("Missing check '{id}' registration")),
+                None => return Err(format!("Missing check '{id}' registration").into()),
                 Some(check) if check.status == CheckStatus::Critical && !following.contains(&check.id) => {
-                    return Err(format!("Check '{id}' is in {} state", check.status.as_str()));
+                    return Err(format!("Check '{id}' is in {} state", check.status.as_str()).into());
                 }
                 Some(_) => {}
             }

@@ -52,7 +52,8 @@ impl ReadBudget {
                 Err(format!(
                     "this transaction reads more than {TXN_ANSWER_BYTES_MAX} bytes; read less, or use several \
                     transactions"
-                ))
+                )
+                .into())
             }
         }
     }
@@ -97,7 +98,7 @@ impl State {
         let mut budget = ReadBudget::WHOLE;
         operations.iter().enumerate().find_map(|(operation, step)| match step {
             TxnOperation::Key(KeyOperation { key, verb: KeyVerb::GetTree }) => {
-                let reason = self.txn_tree(key, &mut budget, |_, _| ()).err()?;
+                let reason = self.txn_tree(key, &mut budget, |_, _| ()).err()?.to_string();
                 Some(TxnError { operation, reason })
             }
             _ => None,
@@ -119,7 +120,7 @@ impl State {
             TxnOperation::Node(CatalogVerb::Get, node) => self.txn_node_get(node),
             TxnOperation::Service(CatalogVerb::Get, service) => self.txn_service_get(service),
             TxnOperation::Check(CatalogVerb::Get, check) => self.txn_check_get(check),
-            TxnOperation::Node(..) | TxnOperation::Service(..) | TxnOperation::Check(..) => Err(READS_ONLY.to_owned()),
+            TxnOperation::Node(..) | TxnOperation::Service(..) | TxnOperation::Check(..) => Err(READS_ONLY.into()),
         }))
     }
 
@@ -139,10 +140,10 @@ impl State {
     fn prepare_read(&self, operation: &TxnOperation) -> Outcome {
         let TxnOperation::Key(KeyOperation { key, verb }) = operation else { return Ok(()) };
         if key.as_bytes().is_empty() && *verb != KeyVerb::DeleteTree {
-            return Err(MISSING_KEY.to_owned());
+            return Err(MISSING_KEY.into());
         }
         if matches!(verb, KeyVerb::Lock(..)) && self.is_delayed(key) {
-            return Err(format!("failed to lock key {} due to lock delay", quote(key.as_bytes())));
+            return Err(format!("failed to lock key {} due to lock delay", quote(key.as_bytes())).into());
         }
         Ok(())
     }
@@ -165,7 +166,7 @@ impl State {
                 let holder = self.holder(&session).map_err(|refusal| refusal.to_string())?;
                 self.lock(key, value, holder, effects).ok_or_else(|| failed("lock", "lock is already held"))?
             }
-            KeyVerb::Unlock(_, session) if session.0.is_empty() => return Err("missing session".to_owned()),
+            KeyVerb::Unlock(_, session) if session.0.is_empty() => return Err("missing session".into()),
             KeyVerb::Unlock(value, session) => {
                 let unlocked = session.id().and_then(|session| self.unlock(key, value, session, effects));
                 unlocked.ok_or_else(|| failed("unlock", "lock isn't held, or is held by another session"))?
@@ -175,7 +176,7 @@ impl State {
                 return Ok(Vec::new());
             }
             KeyVerb::DeleteCas(index) if self.delete_cas(&key, index, effects) => return Ok(Vec::new()),
-            KeyVerb::DeleteCas(_) => return Err(failed("delete", "index is stale")),
+            KeyVerb::DeleteCas(_) => return Err(failed("delete", "index is stale").into()),
             KeyVerb::DeleteTree => {
                 self.delete_tree(&key, effects);
                 return Ok(Vec::new());
@@ -195,26 +196,30 @@ impl State {
         };
         match (verb, found) {
             (KeyVerb::Get | KeyVerb::GetOrEmpty, Some(entry)) => shown(entry, ValueShown::Yes),
-            (KeyVerb::Get, None) => Err(format!("key {name} doesn't exist")),
+            (KeyVerb::Get, None) => Err(format!("key {name} doesn't exist").into()),
             (KeyVerb::GetOrEmpty, None) => shown(&Arc::new(nothing()), ValueShown::Yes),
             (KeyVerb::GetTree, _) => {
                 self.txn_tree(key, budget, |key, entry| TxnResult::Key(key.clone(), entry.clone(), ValueShown::Yes))
             }
-            (KeyVerb::CheckIndex(_), None) => Err(format!("failed to check index, key {name} doesn't exist")),
+            (KeyVerb::CheckIndex(_), None) => Err(format!("failed to check index, key {name} doesn't exist").into()),
             (KeyVerb::CheckIndex(index), Some(entry)) if entry.stamp.modified != *index => Err(format!(
                 "failed index check for key {name}, current modify index {} != {index}",
                 entry.stamp.modified
-            )),
-            (KeyVerb::CheckSession(_), None) => Err(format!("failed to check session, key {name} doesn't exist")),
+            )
+            .into()),
+            (KeyVerb::CheckSession(_), None) => {
+                Err(format!("failed to check session, key {name} doesn't exist").into())
+            }
             (KeyVerb::CheckSession(session), Some(entry)) if !holds(entry, session) => Err(format!(
                 "failed session check for key {name}, current session {} != {}",
                 quote(entry.session.map(|id| id.to_string()).unwrap_or_default()),
                 quote(&session.0)
-            )),
+            )
+            .into()),
             (KeyVerb::CheckIndex(_) | KeyVerb::CheckSession(_), Some(entry)) => shown(entry, ValueShown::No),
-            (KeyVerb::CheckNotExists, Some(_)) => Err(format!("key {name} exists")),
+            (KeyVerb::CheckNotExists, Some(_)) => Err(format!("key {name} exists").into()),
             (KeyVerb::CheckNotExists, None) => Ok(Vec::new()),
-            _ => Err(READS_ONLY.to_owned()),
+            _ => Err(READS_ONLY.into()),
         }
     }
 
@@ -240,7 +245,7 @@ fn collect(outcomes: impl Iterator<Item = Outcome<Vec<TxnResult>>>) -> Result<Ve
     for (operation, outcome) in outcomes.enumerate() {
         match outcome {
             Ok(some) => results.extend(some),
-            Err(reason) => errors.push(TxnError { operation, reason }),
+            Err(refusal) => errors.push(TxnError { operation, reason: refusal.to_string() }),
         }
     }
     if errors.is_empty() { Ok(results) } else { Err(errors) }

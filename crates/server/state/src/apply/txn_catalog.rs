@@ -26,7 +26,7 @@ impl State {
     pub(super) fn txn_node_get(&self, node: &Node) -> Outcome<Vec<TxnResult>> {
         match self.named(node) {
             Some(found) => Ok(vec![TxnResult::Node(found.clone())]),
-            None => Err(format!("node {} doesn't exist", quote(&node.name))),
+            None => Err(format!("node {} doesn't exist", quote(&node.name)).into()),
         }
     }
 
@@ -59,7 +59,9 @@ impl State {
     pub(super) fn txn_service_get(&self, service: &Service) -> Outcome<Vec<TxnResult>> {
         match self.service_on(&service.node, &service.id) {
             Some(found) => Ok(vec![TxnResult::Service(found.clone())]),
-            None => Err(format!("service {} on node {} doesn't exist", quote(&service.id), quote(&service.node))),
+            None => {
+                Err(format!("service {} on node {} doesn't exist", quote(&service.id), quote(&service.node)).into())
+            }
         }
     }
 
@@ -84,7 +86,7 @@ impl State {
     pub(super) fn txn_check_get(&self, check: &Check) -> Outcome<Vec<TxnResult>> {
         match self.check(&check.node, &check.id) {
             Some(found) => Ok(vec![TxnResult::Check(found.clone())]),
-            None => Err(format!("check {} on node {} doesn't exist", quote(&check.id), quote(&check.node))),
+            None => Err(format!("check {} on node {} doesn't exist", quote(&check.id), quote(&check.node)).into()),
         }
     }
 }
@@ -97,5 +99,5 @@ fn check_index(verb: CatalogVerb, old: Option<Stamp>, entry: impl FnOnce() -> St
         CatalogVerb::DeleteCas(index) if modified != Some(index) => "delete",
         _ => return Ok(()),
     };
-    Err(format!("failed to {action} {}, index is stale", entry()))
+    Err(format!("failed to {action} {}, index is stale", entry()).into())
 }

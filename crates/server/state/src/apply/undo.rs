@@ -73,7 +73,7 @@ impl State {
 
     pub(super) fn confirm_undo(&self, history: &History, undo: &Undo, keys: usize) -> Outcome<UndoPlan> {
         let plan = self.plan_undo(history, undo).ok().filter(|plan| plan.possible().count() == keys);
-        plan.ok_or_else(|| "keys changed while the undo was planned, so nothing was changed; try again".to_owned())
+        plan.ok_or_else(|| "keys changed while the undo was planned, so nothing was changed; try again".into())
     }
 
     /// These are ordinary writes with a new index. No key gets a lock, and the count of its locks doesn't go back.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use quorate_archive::structs::field;
 use quorate_base::Host;
 use quorate_ca::SigningRequest;
+use quorate_node::EnrolmentError;
 use quorate_node::extension::FallbackRegistrar;
 use quorate_peer::Tls;
 use quorate_protocol::{
@@ -43,14 +44,14 @@ impl FallbackRegistrar for Registrar {
         server: SocketAddr,
         caller: &'a Caller,
         request: &'a CaRequest,
-    ) -> BoxFuture<'a, Result<Grant, String>> {
+    ) -> BoxFuture<'a, Result<Grant, EnrolmentError>> {
         Box::pin(async move {
             let grant = match request {
                 CaRequest::Sign(applicant) => self.auto_encrypt(server, applicant, caller).await,
                 CaRequest::Introduce(applicant, intro_token) => self.auto_config(server, applicant, intro_token).await,
                 _ => Err(Error::needs_quorate(OWN_CA)),
             };
-            grant.map_err(|error| error.to_string())
+            grant.map_err(|error| error.to_string().into())
         })
     }
 }

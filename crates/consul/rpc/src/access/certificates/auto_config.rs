@@ -5,6 +5,7 @@ use quorate_state::Secret;
 use serde_json::{Value as Json, json};
 
 use super::grant;
+use super::grant::InvalidGrant;
 use crate::protobuf::Type::{Flag, Message, Repeated, Text};
 use crate::protobuf::{self, Schema};
 
@@ -53,21 +54,23 @@ pub(super) fn request(datacenter: &str, node: &str, intro_token: &Secret, signin
     protobuf::encode_texts(&[(1, datacenter), (2, node), (5, &intro_token.exposed), (7, signing_request)])
 }
 
-pub(super) fn response(bytes: &[u8]) -> Result<Grant, String> {
+pub(super) fn response(bytes: &[u8]) -> Result<Grant, InvalidGrant> {
     if bytes.len() > RESPONSE_BYTES_MAX {
-        return Err(format!("the configuration has {} bytes, and the limit is {RESPONSE_BYTES_MAX}", bytes.len()));
+        return Err(
+            format!("the configuration has {} bytes, and the limit is {RESPONSE_BYTES_MAX}", bytes.len()).into()
+        );
     }
     read(&protobuf::decode(bytes, RESPONSE).ok_or("the configuration is not valid protobuf")?)
 }
 
 /// The grant and the private key in the file `auto-config.json` of Consul's agent.
-pub fn saved_auto_config(json: &str) -> Result<(Grant, Secret), String> {
-    let saved: Json = quorate_json::from_str(json).map_err(|error| error.to_string())?;
+pub fn saved_auto_config(json: &str) -> Result<(Grant, Secret), InvalidGrant> {
+    let saved: Json = quorate_json::from_str(json)?;
     let key = saved["Certificate"]["PrivateKeyPEM"].as_str().filter(|key| !key.is_empty());
     Ok((read(&saved)?, key.ok_or("it has no private key")?.into()))
 }
 
-fn read(response: &Json) -> Result<Grant, String> {
+fn read(response: &Json) -> Result<Grant, InvalidGrant> {
     let certificate = response["Certificate"]["CertPEM"].as_str().ok_or("it has no certificate")?;
     let roots = response["CARoots"]["Roots"].as_array().into_iter().flatten();
     let roots = roots.map(|root| (root["RootCert"].as_str().unwrap_or_default(), root["Active"] == true));

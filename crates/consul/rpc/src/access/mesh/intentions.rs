@@ -18,7 +18,7 @@ const NAMESPACE: &str = "default";
 pub(super) async fn list(call: &Call, filter: String, ask: &Ask) -> Found {
     let returned = call.query("Intention.List", Fields::new(), ask.consistency, ask.wait).await?;
     let listed = call.decode(returned, move |result| {
-        let json = remote::intention_list(field(result, "Intentions").items(), &filter).map_err(Refusal::Rejected)?;
+        let json = remote::intention_list(field(result, "Intentions").items(), &filter).map_err(Refusal::rejected)?;
         Ok((QueryMeta::of(result), json))
     });
     listed.await

@@ -33,8 +33,8 @@ pub(crate) async fn configure(call: &Call, request: &ConfigRequest) -> Result<Re
 }
 
 fn intention(call: &Call, json: &str, id: Option<&str>) -> Result<Fields, Error> {
-    let intention = Intention::from_json(json.as_bytes()).map_err(Refusal::Rejected)?;
-    intention.check_namespaces().map_err(Refusal::Rejected)?;
+    let intention = Intention::from_json(json.as_bytes()).map_err(Refusal::rejected)?;
+    intention.check_namespaces().map_err(Refusal::rejected)?;
     match remote::unknown_in_intention(&intention, call.version()) {
         Some(path) => Err(unavailable(call, &path)),
         None => Ok(Fields::new().with("Intention", Encoded(&remote::pack_intention(&intention, id)))),
@@ -45,7 +45,7 @@ async fn put(call: &Call, json: String, cas: Option<Index>) -> Result<Reply, Err
     let there = call.clone();
     // An entry may have a megabyte.
     let encoding = call.host().offload(move || {
-        let entry = Entry::from_json(json.as_bytes()).map_err(Refusal::Rejected)?;
+        let entry = Entry::from_json(json.as_bytes()).map_err(Refusal::rejected)?;
         match remote::unknown_in_entry(&entry, there.version()) {
             Some(path) => Err(unavailable(&there, &path)),
             None => Ok(arguments(&there, "upsert", &entry, cas)),
@@ -60,7 +60,7 @@ async fn delete(call: &Call, kind: &str, name: &str, cas: Option<Index>) -> Resu
     if cas.is_some() {
         require_release(call, [1, 11, 0], "deleting a config entry with cas")?;
     }
-    let entry = Entry::named(Kind::parse(kind).map_err(Refusal::Rejected)?, name);
+    let entry = Entry::named(Kind::parse(kind).map_err(Refusal::rejected)?, name);
     let returned = call.write_encoded("ConfigEntry.Delete", &arguments(call, "delete", &entry, cas)).await?;
     let is_done = cas.is_none() || field(&returned.value()?, "Deleted").is_true();
     Ok(Reply::Configured(Configured { is_done, ..Configured::default() }))

@@ -19,7 +19,7 @@ const RELAY_FACTOR_MAX: usize = 5;
 /// The payload repeats the event's name. That copy is dropped, so the name that ACLs allow is the one that agents see.
 pub(super) async fn fire(context: &Context, arguments: &Value<'_>) -> Outcome {
     let payload = field(arguments, "Payload").bytes();
-    check_nested(payload).map_err(Refusal::Rejected)?;
+    check_nested(payload)?;
     let event = from_payload(&field(arguments, "Name").text(), payload);
     let event = event.map_err(|error| Refusal::Rejected(format!("the event can't be read: {error}")))?;
     context.send(calls::fire(event)).await.map(|()| Output::empty())

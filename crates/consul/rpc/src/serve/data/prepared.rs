@@ -106,6 +106,6 @@ fn read(sent: &Value<'_>, id: Uuid) -> Result<Box<PreparedQuery>, Refusal> {
     let query = query.filter(|it| it.session.is_some() || session.is_empty());
     let query = query
         .ok_or_else(|| Refusal::Rejected(format!("raft apply failed: {}", StateRefusal::InvalidSession(session))))?;
-    validate_query(&query).map_err(Refusal::Rejected)?;
+    validate_query(&query)?;
     Ok(Box::new(query))
 }

@@ -25,12 +25,12 @@ pub(super) async fn deregister(context: &Context, arguments: &Value<'_>) -> Outc
 fn registration(arguments: &Value<'_>) -> Result<Registration, Refusal> {
     let node = read_node(arguments);
     let checks = field(arguments, "Checks").items();
-    validate::check_count(checks.len()).map_err(Refusal::Rejected)?;
+    validate::check_count(checks.len())?;
     if [arguments, field(arguments, "Service"), field(arguments, "Check")].into_iter().chain(checks).any(names_peer) {
         return Err(Refusal::Rejected("cannot register requests with PeerName in them".to_owned()));
     }
     let service = given(arguments, "Service").map(|it| service(&node.name, it)).transpose()?;
-    service.iter().try_for_each(validate::service).map_err(Refusal::Rejected)?;
+    service.iter().try_for_each(validate::service)?;
     let checks = checks.iter().chain(given(arguments, "Check")).map(|it| check(it).map(Check::with_kind));
     let skip_node_update = field(arguments, "SkipNodeUpdate").is_true();
     Ok(Registration { node, skip_node_update, service, checks: checks.collect::<Result<_, _>>()? })

@@ -53,10 +53,10 @@ pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
 
 async fn create(context: &Context, wanted: &Value<'_>) -> Outcome {
     required(wanted, "Node", "Node")?;
-    validate::session_behavior(&field(wanted, "Behavior").text()).map_err(Refusal::Rejected)?;
+    validate::session_behavior(&field(wanted, "Behavior").text())?;
     // Consul's servers enforce their own bounds.
     let bounds = (!context.node().is_served_by_consul(context.datacenter())).then(|| context.settings().session_ttls);
-    validate::session_ttl(&field(wanted, "TTL").text(), bounds).map_err(Refusal::Rejected)?;
+    validate::session_ttl(&field(wanted, "TTL").text(), bounds)?;
     // Agents leave it to the servers to choose an id.
     let id = context.node().host().random.uuid().to_string();
     let session = read_session(&with_field(wanted, "ID", Value::Bytes(id.as_bytes())));

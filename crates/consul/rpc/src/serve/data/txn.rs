@@ -94,7 +94,7 @@ fn step(family: &str, verb: &str, wanted: &Value<'_>) -> Result<Step, Refusal> {
 
 fn service_step(verb: CatalogVerb, service: Service) -> Step {
     if matches!(verb, CatalogVerb::Set | CatalogVerb::Cas(_)) {
-        validate::service(&service).map_err(InvalidStep::Incomplete)?;
+        validate::service(&service).map_err(|error| InvalidStep::Incomplete(error.0))?;
     }
     Ok(TxnOperation::Service(verb, Box::new(service)))
 }

@@ -44,22 +44,20 @@ pub(crate) async fn authorize(mut call: Call) -> Result<Outcome, Refused> {
             None => call.permissions().await?,
         };
         for request in requests {
-            answers.push(api::Authorization {
-                allow: allows(&permissions, &request).map_err(Refused::bad_request)?,
-                request,
-            });
+            answers.push(api::Authorization { allow: allows(&permissions, &request)?, request });
         }
     }
     Ok(Outcome::Ready(call.json(&answers)))
 }
 
-fn allows(permissions: &Permissions, request: &api::AuthorizationRequest) -> Result<bool, String> {
+fn allows(permissions: &Permissions, request: &api::AuthorizationRequest) -> Result<bool, Refused> {
     let api::AuthorizationRequest { resource: word, segment, access } = request;
     let resource = Resource::from_word(word);
-    let resource = resource.ok_or_else(|| format!("Invalid ACL resource requested: {}", go::quote(word)))?;
+    let resource =
+        resource.ok_or_else(|| Refused::bad_request(format!("Invalid ACL resource requested: {}", go::quote(word))))?;
     permissions
         .allows_word(resource, access, segment)
-        .ok_or_else(|| format!("Invalid access level for {word} resource: {access}"))
+        .ok_or_else(|| Refused::bad_request(format!("Invalid access level for {word} resource: {access}")))
 }
 
 pub(crate) async fn replication(call: Call) -> Result<Outcome, Refused> {

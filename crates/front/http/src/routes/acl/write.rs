@@ -3,7 +3,7 @@
 //! The handlers that change an entry also create one. The path of a new entry ends before the id.
 
 use quorate_api::acl as api;
-use quorate_protocol::{Access, AclQuery, AclRequest, Answer, Query, Refusal, Resource, calls};
+use quorate_protocol::{Access, AclQuery, AclRequest, Answer, InvalidRequest, Query, Refusal, Resource, calls};
 use quorate_state::{AclEntry, AclId, parse_id};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -42,7 +42,7 @@ async fn change(call: &Call, request: Result<AclRequest, Refused>) -> Result<Opt
     call.ask(calls::change_acl(request?)).await
 }
 
-async fn write(call: &Call, request: Result<AclRequest, String>) -> Result<Outcome, Refused> {
+async fn write(call: &Call, request: Result<AclRequest, InvalidRequest>) -> Result<Outcome, Refused> {
     let entry = change(call, request.map_err(Refused::internal)).await?;
     Ok(Outcome::Ready(call.json(&entry.as_ref().map(acl::whole))))
 }
@@ -106,7 +106,7 @@ pub(crate) async fn token(mut call: Call) -> Result<Outcome, Refused> {
         if sent != (api::Token { accessor_id, description: sent.description.clone(), ..api::Token::default() }) {
             return Err(Refused::bad_request("A clone takes only a Description; update the clone to change more"));
         }
-        let accessor = id(original, "token").map_err(|refused| refused.text.into_owned());
+        let accessor = AclQuery::parse_id(original, "token");
         return write(&call, accessor.map(|accessor| AclRequest::CloneToken(accessor, sent.description))).await;
     }
     if !creates(&call) {
@@ -119,7 +119,7 @@ pub(crate) async fn token(mut call: Call) -> Result<Outcome, Refused> {
     } else {
         acl::stored_token(sent, name, "AccessorID is not a valid UUID").and_then(|token| match ttl_ns {
             0 => Ok(AclRequest::Write(AclEntry::Token(token.into()))),
-            _ => Err(format!("Cannot change expiration time of {}", token.accessor)),
+            _ => Err(format!("Cannot change expiration time of {}", token.accessor).into()),
         })
     };
     write(&call, request).await

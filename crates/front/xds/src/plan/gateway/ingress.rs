@@ -59,7 +59,7 @@ fn dns_names(planner: &mut Planner<'_>, proxy: &Proxy<'_>, entry: &IngressGatewa
         if is_host_name(name.strip_prefix("*.").unwrap_or(name)) {
             check_is_no_server(name, datacenter, domain)
         } else {
-            Err(format!("the host {name:?} can't be in a certificate; write it in ASCII"))
+            Err(format!("the host {name:?} can't be in a certificate; write it in ASCII").into())
         }
     };
     names.retain(|name| check(name).map_err(|problem| planner.report(problem)).is_ok());

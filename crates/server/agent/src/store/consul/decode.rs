@@ -106,9 +106,11 @@ fn state(file: &Value) -> Option<Record> {
     })
 }
 
-fn refuse_tenants(entry: &Value) -> Result<(), String> {
+fn refuse_tenants(entry: &Value) -> Result<(), Unusable> {
     match ["Namespace", "Partition"].into_iter().find(|field| !entry[field].is_null() && entry[field] != "default") {
-        Some(field) => Err(format!("its {field} is {}, but Quorate has only the default one", entry[field])),
+        Some(field) => {
+            Err(Unusable::Refused(format!("its {field} is {}, but Quorate has only the default one", entry[field])))
+        }
         None => Ok(()),
     }
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use quorate_base::names::is_datacenter_name;
 use quorate_consensus::BoxFuture;
-use quorate_protocol::{DatacenterApplication, DatacenterReport, LinkState, Refusal, calls};
+use quorate_protocol::{DatacenterApplication, DatacenterReport, InvalidRequest, LinkState, Refusal, calls};
 use quorate_state::{
     AclEntry, AclId, AclOperation, Federate, FederationAccess, JoinRole, JoinedDatacenter, RemoteServer, Roster,
     RosterOperation, Secret, Token,
@@ -73,20 +73,20 @@ impl Ca {
     }
 
     /// A datacenter that was rebuilt comes back under its name. One that answers must not lose it to a newcomer.
-    pub(super) fn check_may_join(&self, name: &str, membership: &Membership<'_>) -> Result<(), String> {
+    pub(super) fn check_may_join(&self, name: &str, membership: &Membership<'_>) -> Result<(), InvalidRequest> {
         let state = self.store.published();
         let link = self.wan().map_err(|lack| lack.to_string())?.link(name);
         let answers = link.is_ok_and(|link| matches!(link.state(), LinkState::Up | LinkState::NoLeader));
         if let Some(primary) = self.local.remote_primary(&state) {
-            Err(format!("datacenters join the primary; create the token in {primary:?}"))
+            Err(format!("datacenters join the primary; create the token in {primary:?}").into())
         } else if membership.is_being_secured() {
-            Err("datacenters can join once all members of this one have".to_owned())
+            Err("datacenters can join once all members of this one have".into())
         } else if !is_datacenter_name(name) || name != name.to_ascii_lowercase() {
-            Err("the name of a datacenter takes lower-case letters, digits, - and _".to_owned())
+            Err("the name of a datacenter takes lower-case letters, digits, - and _".into())
         } else if name == self.local.datacenter() || answers {
-            Err(format!("a datacenter with the name {name:?} runs already"))
+            Err(format!("a datacenter with the name {name:?} runs already").into())
         } else if state.federation().is_some_and(|federation| federation.has_removed(name)) {
-            Err(format!("{name:?} was removed; run `quorate operator datacenters readmit {name}` first"))
+            Err(format!("{name:?} was removed; run `quorate operator datacenters readmit {name}` first").into())
         } else {
             Ok(())
         }

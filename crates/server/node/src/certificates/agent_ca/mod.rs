@@ -19,6 +19,7 @@ use std::time::Duration;
 use quorate_ca::agents;
 use quorate_consensus::BoxFuture;
 use quorate_gossip::Gossip;
+use quorate_protocol::Refusal;
 use quorate_state::Secret;
 use uuid::Uuid;
 
@@ -100,7 +101,7 @@ impl Issuing {
 pub trait Introducer: Send + Sync + 'static {
     /// Whether the holder of this intro token may be this node. Its name has only letters, digits, `-`, `_` and `.`. An
     /// error is sent to the holder, and logged.
-    fn admit<'a>(&'a self, node: &'a str, intro_token: &'a Secret) -> BoxFuture<'a, Result<(), String>>;
+    fn admit<'a>(&'a self, node: &'a str, intro_token: &'a Secret) -> BoxFuture<'a, Result<(), Refusal>>;
 
     /// The configuration file for a client agent that was admitted.
     fn configuration(&self, newcomer: &Newcomer) -> Secret;

@@ -264,7 +264,7 @@ impl Ca {
         servers.retain(|server| server.presence == Presence::Alive);
         let server_port = servers.first().map_or(0, |server| server.address.port().into());
         let JoinRole::Datacenter(name) = role else { return Ok((self.gossip_addresses(&servers)?, server_port)) };
-        self.check_may_join(name, membership).map_err(Refusal::Conflict)?;
+        self.check_may_join(name, membership).map_err(|error| Refusal::Conflict(error.to_string()))?;
         let mut members = self.servers_in_wan(membership.roster)?;
         members.retain(|remote| servers.iter().any(|server| server.id == remote.id));
         Ok((members.into_iter().map(|remote| remote.member).collect(), server_port))

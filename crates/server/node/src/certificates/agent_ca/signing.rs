@@ -105,7 +105,7 @@ impl Ca {
         applicant
             .names
             .check(&issuing.domain, &addresses_of_servers(signer.leader.server))
-            .map_err(Refusal::Invalid)?;
+            .map_err(|error| Refusal::Invalid(error.to_string()))?;
         if let Some(grant) = self.sign_with_service_ca(applicant).await? {
             info!(node = applicant.names.node, "issued a certificate from the CA of services");
             return Ok(grant);
@@ -143,7 +143,7 @@ impl Ca {
                 "with an intro token, a node's name may have only letters, digits, -, _ and .",
             ));
         }
-        introducer.admit(node, intro_token).await.map_err(Refusal::denied)?;
+        introducer.admit(node, intro_token).await?;
         let grant = self.sign(signer, applicant).await?;
         let gossip = self.gossip.as_ref().ok_or_else(Refusal::no_pool)?;
         let present = servers(gossip).iter().filter(|it| it.presence != Presence::Left).cloned().collect::<Vec<_>>();

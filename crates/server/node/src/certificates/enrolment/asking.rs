@@ -13,7 +13,7 @@ use quorate_protocol::{Applicant, Body, BoxFuture, CaRequest, Caller, Grant, Ref
 use quorate_state::{FORMAT_BASELINE, FORMAT_OF_JOINING_LATER};
 use tokio::time::sleep;
 
-use super::{Credential, Enrolment, Failure, files, grant};
+use super::{Credential, Enrolment, EnrolmentError, Failure, files, grant};
 
 /// How long a silent address delays the next. An agent that replaces another must join before that is declared dead.
 const HEAD_START: Duration = Duration::from_secs(1);
@@ -32,7 +32,7 @@ pub trait FallbackRegistrar: Send + Sync + 'static {
         server: SocketAddr,
         caller: &'a Caller,
         request: &'a CaRequest,
-    ) -> BoxFuture<'a, Result<Grant, String>>;
+    ) -> BoxFuture<'a, Result<Grant, EnrolmentError>>;
 }
 
 /// What the cluster has decided. No other server would decide differently.
@@ -67,14 +67,14 @@ impl Enrolment {
         Err(problems.join("; ").into())
     }
 
-    fn first_request(&self, applicant: Applicant) -> Result<CaRequest, String> {
+    fn first_request(&self, applicant: Applicant) -> Result<CaRequest, EnrolmentError> {
         match &self.credential {
             Credential::AgentToken => Ok(CaRequest::Sign(applicant)),
             Credential::Joining(joiner) => Ok(CaRequest::Enrol(applicant, self.application(joiner))),
             Credential::IntroToken(token) => Ok(CaRequest::Introduce(applicant, token.clone())),
             Credential::IntroTokenFile(path) => {
                 let token = files::read(&*self.host.disk, path).and_then(|it| it.ok_or(io::ErrorKind::NotFound.into()));
-                let token = token.map_err(|error| format!("{}: {error}", path.display()))?;
+                let token = token.map_err(|error| EnrolmentError::IntroTokenFile { path: path.clone(), error })?;
                 Ok(CaRequest::Introduce(applicant, token.exposed.trim().into()))
             }
         }
@@ -104,7 +104,7 @@ impl Enrolment {
                 biased;
                 attempt = attempts.next() => match attempt? {
                     Ok(decision) => return Some(decision),
-                    Err(problem) => problems.push(problem),
+                    Err(problem) => problems.push(problem.to_string()),
                 },
                 () = sleep(HEAD_START), if may_overlap => {}
             }
@@ -117,16 +117,15 @@ impl Enrolment {
         request: &CaRequest,
         caller: &Caller,
         greeted: &AtomicBool,
-    ) -> Result<Decision, String> {
+    ) -> Result<Decision, EnrolmentError> {
         if self.joiner().is_some() {
             self.trust_pinned(address).await?;
             return Ok(self.join_at(address, request, greeted).await?.and_then(grant));
         }
-        let encoded = message::encode_request(&self.request(request.clone(), caller), FORMAT_BASELINE);
-        let encoded = encoded.map_err(|error| error.to_string())?;
+        let encoded = message::encode_request(&self.request(request.clone(), caller), FORMAT_BASELINE)?;
         let mut own = pin!(quorate_peer::enrol(&self.host, &self.tls, address, &encoded, greeted));
         let Some(registrar) = self.fallback.as_deref() else {
-            return own.await.map(|reply| decision(&reply)).map_err(|error| error.to_string());
+            return Ok(decision(&own.await?));
         };
         let mut fallback = pin!(self.ask_by_fallback(registrar, address, request, caller));
         let if_silent = async {
@@ -145,9 +144,9 @@ impl Enrolment {
             Ok(reply) => Ok(decision(&reply)),
             Err(error) if matches!(error.problem, DialProblem::NotGreeted(_)) && !greeted.load(Ordering::Relaxed) => {
                 let granted = if let Some(problem) = fallback_problem { Err(problem) } else { fallback.await };
-                granted.map(Ok).map_err(|problem| format!("{error}; asked as {}: {problem}", registrar.kind()))
+                granted.map(Ok).map_err(|problem| format!("{error}; asked as {}: {problem}", registrar.kind()).into())
             }
-            Err(error) => Err(error.to_string()),
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -157,15 +156,14 @@ impl Enrolment {
         address: &str,
         request: &CaRequest,
         greeted: &AtomicBool,
-    ) -> Result<Result<Reply, Failure>, String> {
+    ) -> Result<Result<Reply, Failure>, EnrolmentError> {
         // The name in the server's certificate has shown its datacenter.
-        let encoded = message::encode_request(&Request::local(Body::Ca(request.clone())), FORMAT_OF_JOINING_LATER);
-        let encoded = encoded.map_err(|error| error.to_string())?;
+        let encoded = message::encode_request(&Request::local(Body::Ca(request.clone())), FORMAT_OF_JOINING_LATER)?;
         let reply = quorate_peer::enrol(&self.host, &self.tls, address, &encoded, greeted).await;
-        match message::decode_reply(&reply.map_err(|error| error.to_string())?).map_err(|error| error.to_string())? {
+        match message::decode_reply(&reply?)? {
             Ok(reply) => Ok(Ok(reply)),
             Err(denial @ Refusal::Denied(_)) => Ok(Err(Failure::Denied(denial.to_string()))),
-            Err(refusal) => Err(format!("{address}: {refusal}")),
+            Err(refusal) => Err(format!("{address}: {refusal}").into()),
         }
     }
 
@@ -175,19 +173,19 @@ impl Enrolment {
         address: &str,
         request: &CaRequest,
         caller: &Caller,
-    ) -> Result<Grant, String> {
+    ) -> Result<Grant, EnrolmentError> {
         let mut problems = Vec::new();
         for server in quorate_peer::resolve(&self.host, address).await.map_err(|problem| problem.to_string())? {
             match registrar.enrol(server, caller, request).await {
                 Ok(grant) => return Ok(grant),
-                Err(problem) => problems.push(problem),
+                Err(problem) => problems.push(problem.to_string()),
             }
         }
-        Err(problems.join("; "))
+        Err(problems.join("; ").into())
     }
 }
 
 fn decision(reply: &[u8]) -> Decision {
-    let reply = message::decode_reply(reply).map_err(|error| error.to_string())?;
+    let reply = message::decode_reply(reply)?;
     grant(reply.map_err(|refusal| refusal.to_string())?)
 }

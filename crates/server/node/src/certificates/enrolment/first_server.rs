@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_peer::{DialProblem, NEW_SERVER};
+use quorate_peer::DialProblem;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
@@ -39,7 +39,7 @@ impl Enrolment {
                 return false;
             }
             let problems = answers.into_iter().filter_map(Result::err).map(|error| error.problem);
-            let new = problems.filter(|it| matches!(it, DialProblem::Denied(text) if text == NEW_SERVER)).count();
+            let new = problems.filter(DialProblem::is_new_server).count();
             if new >= needed {
                 return true;
             }

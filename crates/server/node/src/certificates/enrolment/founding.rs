@@ -18,7 +18,7 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::joining::{POLL_INTERVAL, lead_if_open};
-use super::{Enrolment, Entry, Failure, Init, Joiner, Membership, PAUSE_MIN, Renewal};
+use super::{Enrolment, EnrolmentError, Entry, Failure, Init, Joiner, Membership, PAUSE_MIN, Renewal};
 use crate::certificates::agent_ca::rotation;
 use crate::certificates::identities::Identities;
 use crate::certificates::requester::Requester;
@@ -83,7 +83,7 @@ impl Enrolment {
                     Ok(Ok(Reply::FederationAccess(access))) => return Ok(access.into()),
                     Ok(Ok(_)) => return Err(Refusal::wrong_reply().to_string().into()),
                     Ok(Err(denial)) => return Err(denial),
-                    Err(problem) => warn!(problem, "the primary has not admitted this datacenter yet"),
+                    Err(problem) => warn!(%problem, "the primary has not admitted this datacenter yet"),
                 }
             }
             self.pause(&mut pause).await;
@@ -93,7 +93,7 @@ impl Enrolment {
     /// On the first server, puts the cluster into the log. Returns its first secrets, unless that was done before.
     ///
     /// The secrets stay on disk until [`Self::founded`] is called, so a crash doesn't lose them.
-    pub async fn found(&self, identities: &Identities) -> Result<Option<InitSecret>, String> {
+    pub async fn found(&self, identities: &Identities) -> Result<Option<InitSecret>, EnrolmentError> {
         let Some(joiner) = self.joiner() else { return Ok(None) };
         let membership = joiner.membership();
         let Some(secret) = &membership.founding else { return Ok(None) };
@@ -107,7 +107,7 @@ impl Enrolment {
             // Without the keys, the server starts as it did before.
             let forgotten = Membership::new(membership.credential.as_str().into());
             self.remember(joiner, forgotten).await.map_err(|failure| failure.to_string())?;
-            return Err(format!("the cluster can't be made: {denial}"));
+            return Err(format!("the cluster can't be made: {denial}").into());
         }
         node.acl.enforce();
         // A further datacenter copies that from the primary.
@@ -138,11 +138,11 @@ impl Enrolment {
     }
 
     /// Forgets the init secret, after what follows from it has been handed out.
-    pub async fn founded(&self) -> Result<(), String> {
+    pub async fn founded(&self) -> Result<(), EnrolmentError> {
         let Some(joiner) = self.joiner() else { return Ok(()) };
         let mut membership = joiner.membership();
         membership.founding = None;
-        self.remember(joiner, membership).await.map_err(|failure| failure.to_string())
+        self.remember(joiner, membership).await.map_err(|failure| failure.to_string().into())
     }
 
     /// How many servers the first join token for servers admits.

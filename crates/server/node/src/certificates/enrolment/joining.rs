@@ -23,7 +23,7 @@ use tracing::{debug, warn};
 use uuid::Uuid;
 
 use super::membership::{Membership, SERVERS_MAX};
-use super::{Credential, Enrolment, Failure, Renewal, files};
+use super::{Credential, Enrolment, EnrolmentError, Failure, Renewal, files};
 use crate::certificates::agent_ca::Issuing;
 use crate::certificates::agent_ca::rotation::REVISION_TAG;
 use crate::certificates::requester::Requester;
@@ -117,7 +117,7 @@ impl Joiner {
         Secret::from(&*self.membership().credential).digest().id()
     }
 
-    fn sign_for_server(&self, host: &Host, mut applicant: Applicant, id: Uuid) -> Result<String, String> {
+    fn sign_for_server(&self, host: &Host, mut applicant: Applicant, id: Uuid) -> Result<String, EnrolmentError> {
         let membership = self.membership();
         let (Some(root), Some(key)) = (membership.roots.first(), membership.ca_key.as_deref()) else {
             return Err("this node doesn't have the CA's key".into());
@@ -125,7 +125,7 @@ impl Joiner {
         applicant.names.dns_names.push(self.issuing.server_name(&membership.datacenter));
         let valid = self.issuing.validity(host.wall.now_ms(), self.issuing.lifetime);
         let signed = cluster::sign((root, &key.into()), &applicant, id, host.random.uuid(), valid);
-        signed.map_err(|error| format!("the certificate can't be made: {error}"))
+        signed.map_err(|error| format!("the certificate can't be made: {error}").into())
     }
 }
 
@@ -249,7 +249,7 @@ impl Enrolment {
     }
 
     /// Before a node shows its join token at an address, trusts the CA there if the token pins it.
-    pub(super) async fn trust_pinned(&self, address: &str) -> Result<(), String> {
+    pub(super) async fn trust_pinned(&self, address: &str) -> Result<(), EnrolmentError> {
         let joiner = self.joiner().filter(|joiner| !joiner.membership().has_joined());
         let Some((joiner, invitation)) = joiner.and_then(|it| Some((it, it.invitation()?))) else { return Ok(()) };
         let (pinned, _) = self.pinned_at(address, &invitation).await?;
@@ -257,7 +257,7 @@ impl Enrolment {
     }
 
     /// Before a datacenter shows its join token, trusts the primary. Its name is in the certificates of its servers.
-    pub(super) async fn trust_primary(&self, address: &str, invitation: &Invitation) -> Result<(), String> {
+    pub(super) async fn trust_primary(&self, address: &str, invitation: &Invitation) -> Result<(), EnrolmentError> {
         let (pinned, own) = self.pinned_at(address, invitation).await?;
         let domain = self.joiner().map_or("", |joiner| &joiner.issuing.domain);
         let name = cluster::server_name_of(&own, domain);
@@ -265,8 +265,12 @@ impl Enrolment {
     }
 
     /// The roots at an address that a token pins, and the certificate that is shown with them.
-    async fn pinned_at(&self, address: &str, token: &Invitation) -> Result<(Roots, CertificateDer<'static>), String> {
-        let chain = quorate_peer::certificates_at(&self.host, &self.tls, address).await.map_err(|it| it.to_string())?;
+    async fn pinned_at(
+        &self,
+        address: &str,
+        token: &Invitation,
+    ) -> Result<(Roots, CertificateDer<'static>), EnrolmentError> {
+        let chain = quorate_peer::certificates_at(&self.host, &self.tls, address).await?;
         let pinned = Roots::from_iter(chain.iter().filter(|certificate| token.pins(certificate)).cloned());
         let own = chain.into_iter().next().filter(|_| !pinned.is_empty());
         let own = own.ok_or_else(|| format!("{address} is not a server of the cluster that the join token is for"))?;
@@ -274,12 +278,12 @@ impl Enrolment {
     }
 
     /// Trusts these roots, for a node that has no certificate to present.
-    fn trust(&self, authorities: Roots, server_name: String) -> Result<(), String> {
-        self.tls.manage(Managed { authorities, server_name, ..Managed::default() }).map_err(|error| error.to_string())
+    fn trust(&self, authorities: Roots, server_name: String) -> Result<(), EnrolmentError> {
+        Ok(self.tls.manage(Managed { authorities, server_name, ..Managed::default() })?)
     }
 
     /// Presents a certificate, and trusts the roots that were saved.
-    pub(super) fn manage(&self, joiner: &Joiner, own: OwnCertificate) -> Result<(), String> {
+    pub(super) fn manage(&self, joiner: &Joiner, own: OwnCertificate) -> Result<(), EnrolmentError> {
         let Membership { roots: saved, federation, is_open, .. } = joiner.membership();
         let others = federation.iter().flat_map(|it| &it.datacenters).filter(|(name, _)| **name != self.datacenter);
         let managed = Managed {
@@ -289,7 +293,7 @@ impl Enrolment {
             remote_authorities: others.map(|(name, other)| (name.clone(), roots(&other.roots))).collect(),
             is_open,
         };
-        self.tls.manage(managed).map_err(|error| error.to_string())
+        Ok(self.tls.manage(managed)?)
     }
 
     /// Has the node's pools use the keys that were saved. If it has lost the others, it joins them again.

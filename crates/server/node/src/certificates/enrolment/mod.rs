@@ -23,7 +23,9 @@ use std::time::Duration;
 
 use quorate_base::Host;
 use quorate_ca::agents;
-use quorate_peer::{OwnCertificate, Tls};
+use quorate_peer::{DialError, OwnCertificate, Tls, TlsError};
+use quorate_protocol::codec::Malformed;
+use quorate_protocol::message::Unsendable;
 use quorate_protocol::{Applicant, Body, CaRequest, Caller, CertificateNames, Grant, LocalKey, Reply, Request};
 use quorate_state::Secret;
 use tokio::time::{Instant, sleep};
@@ -93,15 +95,44 @@ impl Credential {
     }
 }
 
+/// Why a step of getting or using a certificate has failed.
+#[derive(Debug, thiserror::Error)]
+pub enum EnrolmentError {
+    #[error(transparent)]
+    Dial(#[from] DialError),
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    #[error(transparent)]
+    Unsendable(#[from] Unsendable),
+    #[error(transparent)]
+    Malformed(#[from] Malformed),
+    #[error("{}: {error}", path.display())]
+    IntroTokenFile { path: PathBuf, error: io::Error },
+    #[error("{0}")]
+    Other(String),
+}
+
+impl From<String> for EnrolmentError {
+    fn from(message: String) -> Self {
+        Self::Other(message)
+    }
+}
+
+impl From<&str> for EnrolmentError {
+    fn from(message: &str) -> Self {
+        Self::Other(message.to_owned())
+    }
+}
+
 /// Why there is no new certificate.
 #[derive(Debug, derive_more::Display)]
 enum Failure {
     /// The cluster has refused a node that joins with a token. Asking again won't help.
     Denied(String),
-    Other(String),
+    Other(EnrolmentError),
 }
 
-impl<T: Into<String>> From<T> for Failure {
+impl<T: Into<EnrolmentError>> From<T> for Failure {
     fn from(problem: T) -> Self {
         Self::Other(problem.into())
     }
@@ -125,7 +156,7 @@ impl Enrolment {
             match self.present(&own) {
                 Ok((valid, true)) => return Ok(self.renewal(&valid)),
                 Ok((_, false)) => return Ok(Renewal(0)),
-                Err(problem) => warn!(problem, "the certificate in the data directory can't be used"),
+                Err(problem) => warn!(%problem, "the certificate in the data directory can't be used"),
             }
         }
         self.obtain_first(agent).await.map_err(failed)
@@ -138,7 +169,9 @@ impl Enrolment {
         loop {
             match self.obtain(async |applicant| self.enrol(applicant, agent, &self.addresses(Vec::new())).await).await {
                 Ok((renewal, _)) => return Ok(renewal),
-                Err(Failure::Other(problem)) => warn!(problem, "there is no certificate yet; this agent waits for one"),
+                Err(Failure::Other(problem)) => {
+                    warn!(%problem, "there is no certificate yet; this agent waits for one")
+                }
                 Err(denied) => return Err(denied),
             }
             self.pause(&mut pause).await;
@@ -279,7 +312,7 @@ impl Enrolment {
     }
 
     /// Presents a key and its certificate from now on. Returns when it is valid, and whether it has the right names.
-    fn present(&self, own: &Secret) -> Result<(agents::Validity, bool), String> {
+    fn present(&self, own: &Secret) -> Result<(agents::Validity, bool), EnrolmentError> {
         let chain = quorate_tls::pem::certificates(own.exposed.as_bytes()).unwrap_or_default();
         let certificate = chain.first().ok_or("there is no certificate")?;
         let inspected = agents::inspect(certificate, &self.names).ok_or("the certificate is malformed")?;

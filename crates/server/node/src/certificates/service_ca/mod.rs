@@ -136,8 +136,7 @@ impl ServiceIssuer {
         let roots_index = ca.roots_index;
         let state = self.store.published();
         let sign = move || {
-            let hosts = check_host_names(&state, local.datacenter(), &local.domain, &name, &hosts)
-                .map_err(Refusal::Rejected)?;
+            let hosts = check_host_names(&state, local.datacenter(), &local.domain, &name, &hosts)?;
             let signer = Signer::of(&ca, local.host.wall.now_ms()).map_err(refused)?;
             signer.sign_leaf_for(&hosts, local.datacenter(), &name, &key).map_err(refused)
         };

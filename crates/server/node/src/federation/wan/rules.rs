@@ -7,12 +7,12 @@ use quorate_base::panics::OrAbort as _;
 use quorate_consensus::BoxFuture;
 use quorate_gossip::pool::Candidate;
 use quorate_gossip::swim::Refused;
-use quorate_gossip::{JoinProblem, Owner, Preview};
+use quorate_gossip::{JoinProblem, NotAdmitted, Owner, Preview};
 use quorate_protocol::tags::{FEDERATION, Tags, is_of_consul, wan_datacenter};
 use uuid::Uuid;
 
 /// Decides about a server of a different kind, by its datacenter.
-pub(super) type AdmitOther = dyn Fn(&str) -> Result<(), String> + Send + Sync;
+pub(super) type AdmitOther = dyn Fn(&str) -> Result<(), NotAdmitted> + Send + Sync;
 
 /// The rules of the WAN pool.
 pub struct Rules {
@@ -44,18 +44,19 @@ impl Rules {
     }
 
     /// Whether members may be at this address.
-    pub fn check_address(&self, address: IpAddr) -> Result<(), String> {
+    pub fn check_address(&self, address: IpAddr) -> Result<(), NotAdmitted> {
         match (self.is_allowed)(address) {
             true => Ok(()),
             false => {
-                Err(format!("{address} is in none of the networks that members may be in (serf_wan_allowed_cidrs)"))
+                Err(format!("{address} is in none of the networks that members may be in (serf_wan_allowed_cidrs)")
+                    .into())
             }
         }
     }
 }
 
 impl Owner for Rules {
-    fn admit(&self, Candidate { name, address, tags }: Candidate<'_>) -> Result<(), String> {
+    fn admit(&self, Candidate { name, address, tags }: Candidate<'_>) -> Result<(), NotAdmitted> {
         self.check_address(address.ip())?;
         let datacenter = wan_datacenter(name, tags)?;
         if is_of_consul(tags) {
@@ -68,14 +69,17 @@ impl Owner for Rules {
         }
         let mut known = self.known.lock().or_abort();
         if known.removed.iter().any(|removed| removed == datacenter) {
-            return Err(format!("datacenter {datacenter:?} was removed; see quorate operator datacenters readmit"));
+            return Err(
+                format!("datacenter {datacenter:?} was removed; see quorate operator datacenters readmit").into()
+            );
         }
         let Some(other) = tags.get(FEDERATION).and_then(|id| Uuid::try_parse(id).ok()) else { return Ok(()) };
         match known.ids.first() {
             Some(own) if !known.ids.contains(&other) => {
                 return Err(format!(
                     "it belongs to a different federation ({other}, not {own}); see quorate operator datacenters merge"
-                ));
+                )
+                .into());
             }
             Some(_) => {}
             None => known.ids.push(other),

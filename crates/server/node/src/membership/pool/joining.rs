@@ -37,13 +37,25 @@ enum Targets {
     Unknown,
 }
 
+/// Why the addresses to join are not known.
+#[derive(Debug, thiserror::Error)]
+pub enum LookupError {
+    #[error("the name can't be resolved: {0}")]
+    Resolve(std::io::Error),
+    #[error("the name server took too long")]
+    TimedOut,
+    /// A [`Discovery`] has failed.
+    #[error("{0}")]
+    Discovery(String),
+}
+
 /// Knows where other nodes are, as a cloud does.
 pub trait Discovery: Send + Sync {
     /// What is asked for, without secrets.
     fn name(&self) -> String;
 
     /// Where they are now. This is called for each attempt, so it must limit its own rate and time.
-    fn addresses(&self) -> BoxFuture<'_, Result<Vec<SocketAddr>, String>>;
+    fn addresses(&self) -> BoxFuture<'_, Result<Vec<SocketAddr>, LookupError>>;
 }
 
 /// How to find the pool.
@@ -171,7 +183,7 @@ async fn attempt(
     }
     let mut attempt = Attempt::default();
     for (text, outcomes) in join_all(joins).await {
-        let mut problems = Vec::from_iter(outcomes.as_ref().err().cloned());
+        let mut problems = Vec::from_iter(outcomes.as_ref().err().map(LookupError::to_string));
         for outcome in outcomes.into_iter().flatten() {
             match outcome {
                 Ok(()) => attempt.others += 1,
@@ -214,7 +226,7 @@ fn is_in_large_pool(gossip: &Gossip, address: SocketAddr) -> bool {
         && !gossip.members_where(|member| member.address() == address && !member.is_gone()).is_empty()
 }
 
-async fn resolve(host: &Host, text: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
+async fn resolve(host: &Host, text: &str, port: u16) -> Result<Vec<SocketAddr>, LookupError> {
     let text = without_node_name(text);
     if let Ok(address) = text.parse::<SocketAddr>() {
         return Ok(vec![address]);
@@ -226,8 +238,8 @@ async fn resolve(host: &Host, text: &str, port: u16) -> Result<Vec<SocketAddr>, 
     let name = if has_port { text.to_owned() } else { format!("{text}:{port}") };
     let resolved = host.offload(move || name.to_socket_addrs().map(|found| found.take(ADDRESSES_MAX).collect()));
     match timeout(RESOLVE_TIMEOUT, resolved).await {
-        Ok(Some(found)) => found.map_err(|error| format!("the name can't be resolved: {error}")),
-        _ => Err("the name server took too long".to_owned()),
+        Ok(Some(found)) => found.map_err(LookupError::Resolve),
+        _ => Err(LookupError::TimedOut),
     }
 }
 

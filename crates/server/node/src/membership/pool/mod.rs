@@ -16,7 +16,7 @@ pub use self::coordinates::CoordinateConfig;
 use self::coordinates::Reports;
 use self::events::Events;
 pub use self::events::{EventReceiver, OwnService};
-pub use self::joining::{Discovery, Joining, NotJoined};
+pub use self::joining::{Discovery, Joining, LookupError, NotJoined};
 pub(crate) use self::joining::{join, join_once};
 pub(crate) use self::requests::acl_filtered;
 use crate::acl::Acl;

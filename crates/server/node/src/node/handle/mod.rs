@@ -4,7 +4,7 @@
 //! [`Handle::serve`] is the whole node.
 
 mod monitoring;
-mod ownership;
+pub(crate) mod ownership;
 mod secrets;
 
 use std::collections::BTreeMap;

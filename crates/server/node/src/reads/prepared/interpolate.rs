@@ -9,6 +9,7 @@
 //! That is what Consul documents, plus a choice between two texts. The rest of its language (HIL) is refused. Both
 //! sides of a choice are evaluated, so a text that is well formed for one name is well formed for all.
 
+use quorate_protocol::InvalidRequest;
 use quorate_state::QUERY_BYTES_MAX;
 
 /// How deeply choices may be nested. Each level takes some of the stack.
@@ -29,14 +30,14 @@ pub(super) struct Scope<'a> {
 }
 
 /// Refuses a `match(N)` that would always be empty. The whole match counts as a group.
-pub(super) fn check_groups(text: &str, group_count: usize) -> Result<(), String> {
+pub(super) fn check_groups(text: &str, group_count: usize) -> Result<(), InvalidRequest> {
     let groups = vec![""; group_count];
     Scope { name: "", prefix: "", groups, is_complete: true, bytes_left: QUERY_BYTES_MAX }.interpolate(text).map(drop)
 }
 
 impl Scope<'_> {
     /// The text with each expression replaced by its value.
-    pub(super) fn interpolate(&mut self, text: &str) -> Result<String, String> {
+    pub(super) fn interpolate(&mut self, text: &str) -> Result<String, InvalidRequest> {
         let mut filled = String::new();
         let mut rest = text;
         while let Some((before, after)) = rest.split_once('$') {
@@ -65,9 +66,9 @@ struct Parser<'a> {
 }
 
 impl<'a> Parser<'a> {
-    fn expression(&mut self, depth: usize) -> Result<&'a str, String> {
+    fn expression(&mut self, depth: usize) -> Result<&'a str, InvalidRequest> {
         if depth > DEPTH_MAX {
-            return Err(format!("choices are nested more than {DEPTH_MAX} deep"));
+            return Err(format!("choices are nested more than {DEPTH_MAX} deep").into());
         }
         let value = self.value()?;
         let holds = if self.take("==") {
@@ -84,7 +85,7 @@ impl<'a> Parser<'a> {
         Ok(if holds { then } else { otherwise })
     }
 
-    fn value(&mut self) -> Result<&'a str, String> {
+    fn value(&mut self) -> Result<&'a str, InvalidRequest> {
         if self.take("\"") {
             // Escapes and expressions are not supported inside quotes.
             let text = self.take_while(|character| !matches!(character, '"' | '\\' | '$'));
@@ -99,17 +100,19 @@ impl<'a> Parser<'a> {
             // Only Consul Enterprise has segments.
             "agent.segment" => Ok(""),
             "match" => self.group(),
-            other => Err(format!("'{other}' is none of name.full, name.prefix, name.suffix, agent.segment, match(N)")),
+            other => {
+                Err(format!("'{other}' is none of name.full, name.prefix, name.suffix, agent.segment, match(N)").into())
+            }
         }
     }
 
     /// The group whose number follows in parentheses; empty if there is no such group.
-    fn group(&mut self) -> Result<&'a str, String> {
+    fn group(&mut self) -> Result<&'a str, InvalidRequest> {
         self.expect("(")?;
         let number: i32 = self.word().parse().map_err(|_| "match takes a number")?;
         self.expect(")")?;
         match usize::try_from(number).ok().and_then(|number| self.scope.groups.get(number).copied()) {
-            None if self.scope.is_complete => Err(format!("Template.Regexp has no group {number}")),
+            None if self.scope.is_complete => Err(format!("Template.Regexp has no group {number}").into()),
             group => Ok(group.unwrap_or("")),
         }
     }
@@ -132,11 +135,11 @@ impl<'a> Parser<'a> {
         true
     }
 
-    fn expect(&mut self, token: &str) -> Result<(), String> {
+    fn expect(&mut self, token: &str) -> Result<(), InvalidRequest> {
         match (self.take(token), self.rest) {
             (true, _) => Ok(()),
-            (false, "") => Err(format!("expected '{token}' at the end")),
-            (false, rest) => Err(format!("expected '{token}' before '{rest}'")),
+            (false, "") => Err(format!("expected '{token}' at the end").into()),
+            (false, rest) => Err(format!("expected '{token}' before '{rest}'").into()),
         }
     }
 }
@@ -145,7 +148,7 @@ impl<'a> Parser<'a> {
 mod tests {
     use super::*;
 
-    fn filled(text: &str) -> Result<String, String> {
+    fn filled(text: &str) -> Result<String, InvalidRequest> {
         let groups = vec!["o-é", "o"];
         Scope { name: "geo-é", prefix: "geo-", groups, is_complete: false, bytes_left: QUERY_BYTES_MAX }
             .interpolate(text)
@@ -154,7 +157,7 @@ mod tests {
     #[test]
     fn a_new_template_may_ask_only_for_groups_that_exist() {
         assert_eq!(check_groups("${match(0)}${match(1)}", 2), Ok(()));
-        assert_eq!(check_groups("${match(2)}", 2), Err("Template.Regexp has no group 2".to_owned()));
+        assert_eq!(check_groups("${match(2)}", 2), Err("Template.Regexp has no group 2".into()));
     }
 
     #[test]
@@ -178,7 +181,7 @@ mod tests {
             (&format!("${{{}", r#""" == "" ? "#.repeat(DEPTH_MAX + 1)), "nested"),
             (&"${name.full}".repeat(QUERY_BYTES_MAX), "would be filled in"),
         ] {
-            assert!(filled(text).unwrap_err().contains(reason), "{reason}");
+            assert!(filled(text).unwrap_err().to_string().contains(reason), "{reason}");
         }
     }
 }

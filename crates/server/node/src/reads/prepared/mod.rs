@@ -95,7 +95,7 @@ impl Reads {
         let there = self.clone();
         let name = name.to_owned();
         let resolve = move || there.templates.resolve(&state, &name);
-        self.workers.run_if_long(is_long, resolve).await?.map_err(Refusal::Rejected)
+        self.workers.run_if_long(is_long, resolve).await?.map_err(Refusal::rejected)
     }
 
     fn unshared(&self, answer: Indexed, freshness: Freshness) -> Reply {

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use quorate_base::panics::OrAbort as _;
 use quorate_filter::Pattern;
+use quorate_protocol::InvalidRequest;
 use quorate_state::{
     FailoverTarget, PreparedQuery, QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, Selector, State, parse_id, validate_query,
 };
@@ -25,7 +26,7 @@ const PATTERNS_BYTES_MAX: usize = 64 << 20;
 const FAILURE_BYTES: usize = 4 * REGEXP_BYTES_MAX;
 
 /// Compiled expressions, by their text. Failures are kept too: a restored template may fail each time it is asked for.
-type Patterns = Generations<String, Result<Arc<Pattern>, String>>;
+type Patterns = Generations<String, Result<Arc<Pattern>, InvalidRequest>>;
 
 /// Fills in templates. It keeps their regular expressions compiled, which affects only speed.
 pub struct Templates(Mutex<Patterns>);
@@ -38,7 +39,7 @@ impl Default for Templates {
 
 impl Templates {
     /// The query for an id or a name, filled in if it is a template. The error is a message for the client.
-    pub fn resolve(&self, state: &State, name: &str) -> Result<Option<Arc<PreparedQuery>>, String> {
+    pub fn resolve(&self, state: &State, name: &str) -> Result<Option<Arc<PreparedQuery>>, InvalidRequest> {
         match find(state, name)? {
             Some(template) if template.is_template() => Ok(Some(Arc::new(self.fill_in(template, name)?))),
             query => Ok(query.cloned()),
@@ -61,7 +62,7 @@ impl Templates {
     }
 
     /// Checks a template that a client wants to store. Consul must be able to restore it too. This may take long.
-    pub fn check_new(&self, template: &PreparedQuery) -> Result<(), String> {
+    pub fn check_new(&self, template: &PreparedQuery) -> Result<(), InvalidRequest> {
         self.fill_in(template, &template.name)?;
         let group_count = match &*template.template.regexp {
             "" => 0,
@@ -70,14 +71,14 @@ impl Templates {
         for text in texts(&mut template.selector.clone()) {
             check_groups(text, group_count).map_err(|reason| format!("Bad format '{text}' in Service: {reason}"))?;
         }
-        Pattern::check_for_go(&template.template.regexp).map_err(|reason| format!("Bad Regexp: {reason}"))
+        Pattern::check_for_go(&template.template.regexp).map_err(|reason| format!("Bad Regexp: {reason}").into())
     }
 
     /// The query that a template stands for under a name. This may take long.
-    pub fn fill_in(&self, template: &PreparedQuery, name: &str) -> Result<PreparedQuery, String> {
+    pub fn fill_in(&self, template: &PreparedQuery, name: &str) -> Result<PreparedQuery, InvalidRequest> {
         let options = &template.template;
         if options.kind != NAME_PREFIX_MATCH {
-            return Err(format!("Bad Template.Type '{}'", options.kind));
+            return Err(format!("Bad Template.Type '{}'", options.kind).into());
         }
         let groups = match &*options.regexp {
             "" => Vec::new(),
@@ -94,18 +95,21 @@ impl Templates {
         Ok(query)
     }
 
-    fn compiled(&self, regexp: String) -> Result<Arc<Pattern>, String> {
+    fn compiled(&self, regexp: String) -> Result<Arc<Pattern>, InvalidRequest> {
         if regexp.len() > REGEXP_BYTES_MAX {
-            return Err(format!("it has {} bytes, and the limit is {REGEXP_BYTES_MAX}", regexp.len()));
+            return Err(format!("it has {} bytes, and the limit is {REGEXP_BYTES_MAX}", regexp.len()).into());
         }
         if let Some(compiled) = self.patterns().get(&regexp) {
             return compiled.clone();
         }
-        let compiled =
-            Pattern::parse_with_groups(&regexp).and_then(|pattern| match pattern.weight_bytes_with_groups() {
+        let compiled = Pattern::parse_with_groups(&regexp).map_err(InvalidRequest).and_then(|pattern| {
+            match pattern.weight_bytes_with_groups() {
                 0..=PATTERN_BYTES_MAX => Ok(Arc::new(pattern)),
-                bytes => Err(format!("it takes {bytes} bytes when compiled, and the limit is {PATTERN_BYTES_MAX}")),
-            });
+                bytes => {
+                    Err(format!("it takes {bytes} bytes when compiled, and the limit is {PATTERN_BYTES_MAX}").into())
+                }
+            }
+        });
         let bytes = compiled.as_ref().map_or(FAILURE_BYTES, |pattern| pattern.weight_bytes_with_groups());
         self.patterns().insert(regexp, compiled.clone(), bytes);
         compiled
@@ -117,13 +121,15 @@ impl Templates {
 }
 
 /// The query or template for an id or a name.
-fn find<'s>(state: &'s State, name: &str) -> Result<Option<&'s Arc<PreparedQuery>>, String> {
+fn find<'s>(state: &'s State, name: &str) -> Result<Option<&'s Arc<PreparedQuery>>, InvalidRequest> {
     if name.len() > QUERY_NAME_BYTES_MAX {
-        return Err(format!("The query's name has {} bytes, and the limit is {QUERY_NAME_BYTES_MAX}", name.len()));
+        return Err(
+            format!("The query's name has {} bytes, and the limit is {QUERY_NAME_BYTES_MAX}", name.len()).into()
+        );
     }
     match parse_id(name).and_then(|id| state.query(id)) {
         Some(query) if query.is_template() => {
-            Err("prepared query templates can only be resolved up by name, not by ID".to_owned())
+            Err("prepared query templates can only be resolved up by name, not by ID".into())
         }
         by_id => Ok(by_id.or_else(|| state.query_for(name))),
     }
@@ -151,8 +157,14 @@ mod tests {
         let [first, second] = [(); 2].map(|()| templates.compiled(r"^geo-db-(.*?)-([^\-]+?)$".into()).unwrap());
         assert!(Arc::ptr_eq(&first, &second));
         assert!(first.weight_bytes_with_groups() <= QUICK_PATTERN_BYTES_MAX);
-        assert!(templates.compiled("a".repeat(REGEXP_BYTES_MAX + 1)).unwrap_err().ends_with("the limit is 1024"));
-        assert!(templates.compiled("(a?)".repeat(250)).unwrap_err().contains("when compiled"));
+        assert!(
+            templates
+                .compiled("a".repeat(REGEXP_BYTES_MAX + 1))
+                .unwrap_err()
+                .to_string()
+                .ends_with("the limit is 1024")
+        );
+        assert!(templates.compiled("(a?)".repeat(250)).unwrap_err().to_string().contains("when compiled"));
         assert!(templates.patterns().get(&"(a?)".repeat(250)).is_some(), "a failure is not repeated");
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_consensus::BoxFuture;
+use quorate_gossip::NotAdmitted;
 use quorate_protocol::{Caller, Delta, Holder, Refusal, Reply, Request};
 use quorate_state::{Feed, Grants, Revocation, State};
 use tokio::sync::mpsc;
@@ -23,7 +24,7 @@ pub(crate) type Adapters = dyn Fn(&str) -> Arc<dyn Adapter> + Send + Sync;
 /// Speaks to the servers of one such datacenter. The link chooses the server, and decides about retries.
 pub trait Adapter: Send + Sync + 'static {
     /// Why this server must not be called, if so.
-    fn check(&self, server: &Member) -> Result<(), String>;
+    fn check(&self, server: &Member) -> Result<(), NotAdmitted>;
 
     /// Sends a request once. If any part of it may have been applied, the error must not allow a retry.
     fn ask(&self, server: &Member, request: Request) -> BoxFuture<'static, Result<Reply, SendError>>;

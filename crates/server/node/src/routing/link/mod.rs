@@ -57,6 +57,23 @@ const NO_ADAPTER: &str = "it runs Consul, and allow_consul_datacenters is not se
 const UP: &str = "quorate.federation.link.up";
 const ROUND_TRIP: &str = "quorate.federation.link.round_trip_ms";
 
+/// Why no server of the other datacenter answers.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct Unreachable(pub(crate) String);
+
+impl From<String> for Unreachable {
+    fn from(message: String) -> Self {
+        Self(message)
+    }
+}
+
+impl From<&str> for Unreachable {
+    fn from(message: &str) -> Self {
+        Self(message.to_owned())
+    }
+}
+
 /// Finds the link to a datacenter.
 pub(crate) trait LinkTable: Send + Sync {
     /// Fails unless the datacenter is part of this federation.
@@ -105,7 +122,7 @@ pub struct Link {
 enum Choice {
     Searching,
     Server(Arc<Remote>),
-    Nobody(String),
+    Nobody(Unreachable),
 }
 
 /// What heartbeats have shown.
@@ -143,7 +160,7 @@ impl Link {
                 () = own.ended() => {}
                 () = own.run() => {}
             }
-            own.choice.send_replace(Choice::Nobody("it has left the WAN pool".to_owned()));
+            own.choice.send_replace(Choice::Nobody("it has left the WAN pool".into()));
             names.iter().for_each(|name| own.context.metrics.remove(name));
         });
         link
@@ -170,7 +187,7 @@ impl Link {
     }
 
     /// The server to ask, or why there is none.
-    pub(crate) async fn server(&self) -> Result<Arc<Remote>, String> {
+    pub(crate) async fn server(&self) -> Result<Arc<Remote>, Unreachable> {
         let mut choices = self.choice.subscribe();
         loop {
             match &*choices.borrow_and_update() {
@@ -217,7 +234,7 @@ impl Link {
     /// The way to one of them, unless it must not be called.
     fn adapter_for(&self, server: &Member) -> Result<&dyn Adapter, SendError> {
         let adapter = self.adapter.as_deref().ok_or_else(|| SendError::NotSent(NO_ADAPTER.to_owned()))?;
-        adapter.check(server).map(|()| adapter).map_err(SendError::NotSent)
+        adapter.check(server).map(|()| adapter).map_err(|reason| SendError::NotSent(reason.0))
     }
 
     fn has(&self, server: &Remote) -> bool {
@@ -259,7 +276,7 @@ impl Link {
             Choice::Searching => LinkState::Connecting,
             Choice::Server(_) if has_leader => LinkState::Up,
             Choice::Server(_) => LinkState::NoLeader,
-            Choice::Nobody(reason) => LinkState::Down(reason.clone()),
+            Choice::Nobody(reason) => LinkState::Down(reason.to_string()),
         }
     }
 
@@ -297,10 +314,10 @@ impl Link {
         }
     }
 
-    fn report(&self, failure: Option<&String>) {
+    fn report(&self, failure: Option<&Unreachable>) {
         match failure {
             None => tracing::info!(datacenter = self.datacenter, "link to datacenter is up"),
-            Some(reason) => tracing::warn!(datacenter = self.datacenter, reason, "link to datacenter is down"),
+            Some(reason) => tracing::warn!(datacenter = self.datacenter, %reason, "link to datacenter is down"),
         }
         self.up.set(f64::from(u8::from(failure.is_none())));
         self.context.news.send_replace(());
@@ -311,13 +328,13 @@ impl Link {
         if let Remote::Own(target, _) = server { Some(self.endpoint.monitor(target, SILENCE)) } else { None }
     }
 
-    async fn search(&self) -> Result<Arc<Remote>, String> {
+    async fn search(&self) -> Result<Arc<Remote>, Unreachable> {
         let probe = |server: Arc<Remote>| async move {
             let _monitor = self.monitor(&server);
             (self.beat(&server).await, server.clone())
         };
         let mut probes: FuturesUnordered<_> = self.servers.borrow().iter().cloned().map(Arc::new).map(probe).collect();
-        let mut best = Err("no answer in time".to_owned());
+        let mut best = Err("no answer in time".into());
         let mut deadline = Instant::now() + HEARTBEAT_TIMEOUT;
         while let Ok(Some((answer, server))) = timeout_at(deadline, probes.next()).await {
             match answer {
@@ -356,13 +373,13 @@ impl Link {
     }
 
     /// One heartbeat: the answer, and how long it took.
-    async fn beat(&self, server: &Remote) -> Result<(Heartbeat, Duration), String> {
+    async fn beat(&self, server: &Remote) -> Result<(Heartbeat, Duration), Unreachable> {
         match server {
             Remote::Own(target, format) => self.beat_own(target, *format).await,
             Remote::Adapted(server) => {
                 let adapter = self.adapter_for(server).map_err(|error| error.to_string())?;
                 let address = server.consul_server().map_or(server.address, |it| it.address);
-                Self::beat_adapted(adapter, server).await.map_err(|error| format!("{address}: {error}"))
+                Self::beat_adapted(adapter, server).await.map_err(|error| format!("{address}: {error}").into())
             }
         }
     }
@@ -374,7 +391,7 @@ impl Link {
         Ok((heartbeat.ok_or_else(Refusal::wrong_reply)?, sent.elapsed()))
     }
 
-    async fn beat_own(&self, target: &Target, format: Format) -> Result<(Heartbeat, Duration), String> {
+    async fn beat_own(&self, target: &Target, format: Format) -> Result<(Heartbeat, Duration), Unreachable> {
         let last = self.heartbeat().unwrap_or_default();
         let (request, reader) = calls::heartbeat(last.fingerprint()).to(&self.datacenter).split();
         let request = message::encode_request(&request, format).map_err(|error| error.to_string())?;

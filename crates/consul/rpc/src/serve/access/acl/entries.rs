@@ -77,5 +77,5 @@ fn with_id<'a>(of: &Value<'a>, name: &'static str) -> Option<Value<'a>> {
 
 /// The id in a field, by which an entry of this kind is looked up.
 pub(super) fn id(of: &Value<'_>, name: &str, kind: &str) -> Result<Uuid, Refusal> {
-    quorate_protocol::AclQuery::parse_id(&field(of, name).text(), kind).map_err(Refusal::Rejected)
+    quorate_protocol::AclQuery::parse_id(&field(of, name).text(), kind).map_err(Refusal::rejected)
 }

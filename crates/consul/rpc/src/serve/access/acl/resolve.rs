@@ -14,7 +14,9 @@ use std::collections::BTreeSet;
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_node::Asker;
-use quorate_protocol::{AclQuery, Consistency, Holder, LONG_BYTES, Permissions, Refusal, Resource, calls};
+use quorate_protocol::{
+    AclQuery, Consistency, Holder, InvalidRequest, LONG_BYTES, Permissions, Refusal, Resource, calls,
+};
 use quorate_state::{AclEntry, Grants, Link, Policy, Token, parse_id};
 
 use super::entries::entry_fields;
@@ -148,10 +150,10 @@ pub(super) async fn authorize(context: &Context, arguments: &Value<'_>) -> Outco
     let permissions =
         Permissions::new(context.caller().clone(), context.internals().compile_rules(holder(context).await?).await?);
     let decisions: Result<Vec<_>, _> = cases.iter().map(|case| decide(&permissions, case)).collect();
-    decisions.map(Output::of).map_err(Refusal::Rejected)
+    decisions.map(Output::of).map_err(Refusal::rejected)
 }
 
-fn decide(permissions: &Permissions, case: &Value<'_>) -> Result<Fields, String> {
+fn decide(permissions: &Permissions, case: &Value<'_>) -> Result<Fields, InvalidRequest> {
     let [word, segment, access] = ["Resource", "Segment", "Access"].map(|name| field(case, name).text());
     let resource = Resource::from_word(&word).ok_or_else(|| format!("Invalid ACL resource requested: {word:?}"))?;
     let is_allowed = permissions.allows_word(resource, &access, &segment);

@@ -61,16 +61,16 @@ async fn write(
         let mut rest = &bytes[..];
         let mut next = || {
             check_nested(rest)?;
-            Value::take(&mut rest).map_err(|error| format!("the arguments are malformed: {error}"))
+            Value::take(&mut rest).map_err(|error| Refusal::Rejected(format!("the arguments are malformed: {error}")))
         };
         let kind = next()?.text();
         let arguments = next()?;
-        only_fields(&arguments, &["Op", "Entry", "Datacenter", "Token"]).map_err(|refusal| refusal.to_string())?;
+        only_fields(&arguments, &["Op", "Entry", "Datacenter", "Token"]).map_err(Refusal::rejected)?;
         check_nested(field(&arguments, "Entry").bytes())?;
         let (entry, index) = remote::sent_entry(&kind, field(&arguments, "Entry"))?;
         let cas = field(&arguments, "Op").bytes().ends_with(b"-cas").then_some(index);
-        Ok((outer.with_options(&arguments), request(entry, cas)))
+        Ok::<_, Refusal>((outer.with_options(&arguments), request(entry, cas)))
     });
-    let (context, request) = decoded.await?.map_err(Refusal::Rejected)?;
+    let (context, request) = decoded.await??;
     Ok(change(&context, request).await?.is_done)
 }

@@ -21,9 +21,9 @@ pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
     ask(context, ConfigQuery::Intention(id), Box::new(show)).await
 }
 
-fn show(json: &str, meta: Fields) -> Result<Output, String> {
+fn show(json: &str, meta: Fields) -> Result<Output, Refusal> {
     if Meaning::of(json) == Meaning::Missing {
-        return Err("Intention not found".to_owned());
+        return Err(Refusal::rejected("Intention not found"));
     }
     Ok(meta.with("Intentions", Encoded(&remote::pack_intentions(json))).with("DataOrigin", "config").into())
 }
@@ -54,14 +54,14 @@ pub(super) async fn check(context: &Context, arguments: &Value<'_>) -> Outcome {
     if kind != "consul" {
         return Err(Refusal::Rejected(format!("unsupported SourceType: {kind:?}")));
     }
-    let show = |json: &str, _| quorate_json::value(json).map(Output::of).map_err(|error| error.to_string());
+    let show = |json: &str, _| quorate_json::value(json).map(Output::of).map_err(Refusal::rejected);
     ask(&context.without_wait(), ConfigQuery::Check { source, destination }, Box::new(show)).await
 }
 
 pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
     let sent = field(arguments, "Intention");
     let own_id = field(sent, "ID");
-    let json = || remote::sent_intention(sent).map(|it| it.to_json()).map_err(Refusal::Rejected);
+    let json = || remote::sent_intention(sent).map(|it| it.to_json()).map_err(Refusal::rejected);
     let request = match &*field(arguments, "Op").text() {
         "create" => ConfigRequest::CreateIntention(json()?),
         "update" => ConfigRequest::UpdateIntention { id: id(own_id)?, intention: json()? },

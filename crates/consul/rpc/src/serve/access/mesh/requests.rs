@@ -10,7 +10,7 @@ use crate::fields::Fields;
 use crate::serve::context::{Context, Outcome, Output, query_meta};
 
 /// Makes a result of the JSON and the query's metadata.
-pub(super) type Show = Box<dyn FnOnce(&str, Fields) -> Result<Output, String> + Send>;
+pub(super) type Show = Box<dyn FnOnce(&str, Fields) -> Result<Output, Refusal> + Send>;
 
 pub(super) async fn ask(context: &Context, query: ConfigQuery, show: Show) -> Outcome {
     show_answer(context, context.ask(query.into()).await?, show).await
@@ -24,12 +24,7 @@ pub(crate) async fn show_answer(context: &Context, answered: Answered, show: Sho
         Meaning::Failed(text) => return Err(Refusal::Rejected(text)),
     };
     let meta = query_meta(answered.answer.index, answered.freshness, answered.answer.is_filtered);
-    context
-        .node()
-        .workers()
-        .run_if_long(json.len() > LONG_BYTES, move || show(&json, meta))
-        .await?
-        .map_err(Refusal::Rejected)
+    context.node().workers().run_if_long(json.len() > LONG_BYTES, move || show(&json, meta)).await?
 }
 
 pub(super) async fn change(context: &Context, request: ConfigRequest) -> Result<Configured, Refusal> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join3;
 use quorate_consensus::BoxFuture;
-use quorate_gossip::{Gossip, Owner, Settings, StartError, keyring};
+use quorate_gossip::{Gossip, NotAdmitted, Owner, Settings, StartError, keyring};
 use quorate_state::Migration;
 use tokio::time::sleep;
 
@@ -23,7 +23,7 @@ const REOPEN_PAUSE: Duration = Duration::from_secs(2);
 /// Lets datacenters of a different kind take part.
 pub trait WanExtension: Send + Sync + 'static {
     /// Whether a server of that kind in this datacenter may be in the pool.
-    fn admit(&self, datacenter: &str) -> Result<(), String>;
+    fn admit(&self, datacenter: &str) -> Result<(), NotAdmitted>;
 
     /// Opens the way to such a datacenter.
     fn adapter(&self, datacenter: &str) -> Arc<dyn Adapter>;

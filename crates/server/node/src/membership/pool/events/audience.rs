@@ -1,7 +1,7 @@
 //! Which agents a user event targets. Each agent that receives one matches its filters against itself.
 
 use quorate_filter::{Budget, OverBudget, Pattern};
-use quorate_protocol::Event;
+use quorate_protocol::{Event, InvalidRequest};
 
 use super::list::OwnService;
 
@@ -15,9 +15,9 @@ pub(crate) struct Audience {
 
 impl Audience {
     /// Compiles the filters, which may take some milliseconds. Errors have Consul's wording.
-    pub(crate) fn of(event: &Event) -> Result<Self, String> {
+    pub(crate) fn of(event: &Event) -> Result<Self, InvalidRequest> {
         if !event.tag_filter.is_empty() && event.service_filter.is_empty() {
-            return Err("Cannot provide tag filter without service filter".to_owned());
+            return Err("Cannot provide tag filter without service filter".into());
         }
         Ok(Self {
             node: pattern("node", &event.node_filter)?,
@@ -55,18 +55,18 @@ impl Audience {
 }
 
 /// A filter of an event; `None` if the text is empty.
-fn pattern(what: &str, text: &str) -> Result<Option<Pattern>, String> {
+fn pattern(what: &str, text: &str) -> Result<Option<Pattern>, InvalidRequest> {
     if text.is_empty() {
         return Ok(None);
     }
-    Pattern::parse(text).map(Some).map_err(|error| format!("Invalid {what} filter: {error}"))
+    Pattern::parse(text).map(Some).map_err(|error| format!("Invalid {what} filter: {error}").into())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn audience([node, service, tag]: [&str; 3]) -> Result<Audience, String> {
+    fn audience([node, service, tag]: [&str; 3]) -> Result<Audience, InvalidRequest> {
         Audience::of(&Event {
             node_filter: node.into(),
             service_filter: service.into(),
@@ -95,8 +95,11 @@ mod tests {
 
     #[test]
     fn filters_that_make_no_sense_are_refused() {
-        assert_eq!(audience(["", "", "t"]).unwrap_err(), "Cannot provide tag filter without service filter");
+        assert_eq!(
+            audience(["", "", "t"]).unwrap_err().to_string(),
+            "Cannot provide tag filter without service filter"
+        );
         let refusal = audience(["(", "", ""]).unwrap_err();
-        assert_eq!(refusal, "Invalid node filter: error parsing regexp: missing closing ): `(`");
+        assert_eq!(refusal.to_string(), "Invalid node filter: error parsing regexp: missing closing ): `(`");
     }
 }

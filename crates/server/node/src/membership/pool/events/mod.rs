@@ -44,7 +44,7 @@ impl Pool {
             true => self.workers.run(self.targets_this_agent(event)).await??,
             false => true,
         };
-        let sent = to_gossip(event).map_err(Refusal::Rejected)?;
+        let sent = to_gossip(event)?;
         // The pool echoes the event back to this agent, so mark it as seen first.
         self.events.hear(event.id);
         let lamport_time = gossip.fire(sent).map_err(|error| Refusal::Rejected(error.to_string()))?;
@@ -90,7 +90,7 @@ impl Pool {
         let node = self.clone();
         let event = event.clone();
         move || {
-            let audience = Audience::of(&event).map_err(Refusal::Rejected)?;
+            let audience = Audience::of(&event)?;
             let includes = audience.includes(node.local.name(), &node.events.own_services());
             includes.map_err(|error| Refusal::TooCostly(error.to_string()))
         }
