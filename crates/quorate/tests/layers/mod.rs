@@ -10,6 +10,7 @@
 
 mod knots;
 mod source;
+mod string_errors;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

@@ -205,18 +205,18 @@ impl Reader {
     }
 }
 
-fn is_punct(token: &TokenTree, expected: char) -> bool {
+pub(crate) fn is_punct(token: &TokenTree, expected: char) -> bool {
     matches!(token, TokenTree::Punct(punct) if punct.as_char() == expected)
 }
 
 /// Whether an attribute restricts its item to tests.
-fn is_for_tests(attribute: &TokenStream) -> bool {
+pub(crate) fn is_for_tests(attribute: &TokenStream) -> bool {
     let text: String = attribute.to_string().split_whitespace().collect();
     text == "cfg(test)" || text.starts_with("cfg(all(test,")
 }
 
 /// What comes after an item: its end is a semicolon or a body.
-fn after_item(tokens: &[TokenTree]) -> &[TokenTree] {
+pub(crate) fn after_item(tokens: &[TokenTree]) -> &[TokenTree] {
     let is_use = tokens.iter().take(2).any(|token| matches!(token, TokenTree::Ident(word) if word == "use"));
     let is_body = |token: &TokenTree| matches!(token, TokenTree::Group(group) if group.delimiter() == Delimiter::Brace);
     let end = tokens.iter().position(|token| is_punct(token, ';') || (!is_use && is_body(token)));
