@@ -39,7 +39,9 @@ async def fill(port: int, token: str) -> None:
         same(await subscribe(""), grpc.StatusCode.PERMISSION_DENIED)
         for _ in range(STREAMS_MAX - 1):
             same(await subscribe(token), grpc.StatusCode.OK)
-        same(await subscribe(token), grpc.StatusCode.RESOURCE_EXHAUSTED)
+        # It sends no request: if that came after the refusal, grpc.aio would report its own error instead.
+        refused = channel.stream_stream(ADS)(metadata=[("x-consul-token", token)], timeout=SECONDS_MAX)
+        same(await refused.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
         same([stream for stream in streams if stream.done()], [])
         streams[0].cancel()
         give_up = asyncio.get_running_loop().time() + SECONDS_MAX

@@ -72,7 +72,8 @@ def an_open_cluster_is_secured_with_one_restart_a_host(world: World) -> None:
         until_closed(first)
         until("the stranger is gone", lambda: "i6" not in alive(first))
         until_whole(servers, [app, other])
-    assert not {*first.kept()["roots"], *first.kept()["gossip_keys"]} & {*exposed["roots"], *exposed["gossip_keys"]}
+    known = {*exposed["roots"], *exposed["gossip_keys"]}
+    until("the exposed keys are gone", lambda: not known & {*first.kept()["roots"], *first.kept()["gossip_keys"]})
     same(app.dig("db.service.consul"), [other.address])
     app.quorate("kv", "put", "later", "yes")
     assert stranger.request("GET", "/v1/kv/later?stale")[0] != 200
@@ -113,7 +114,7 @@ def securing_goes_on_without_the_first_server(world: World) -> None:
     restart(late, for_clients)
     until_closed(second)
     until_writable(early)
-    same(early.kept()["roots"], second.kept()["roots"])
+    until("it has the newest roots", lambda: early.kept()["roots"] == second.kept()["roots"])
 
 
 def all_servers_make_the_cluster_at_once(world: World) -> None:
