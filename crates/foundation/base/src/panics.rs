@@ -94,7 +94,7 @@ fn report() -> Panicked {
 }
 
 /// Whether this thread is running a request.
-pub(crate) fn is_contained() -> bool {
+pub fn is_contained() -> bool {
     IS_CONTAINED.get()
 }
 
