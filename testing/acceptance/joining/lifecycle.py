@@ -6,6 +6,7 @@ import subprocess
 import threading
 import time
 
+from lib import network
 from lib.checks import same
 from nodes import ENVIRONMENT, Node, World, alive, invited, until, until_whole
 from server import QUORATE_BIN
@@ -175,6 +176,100 @@ def a_running_node_keeps_its_name(world: World) -> None:
     until_whole([server], [client.up()])
 
 
+def a_node_that_is_cut_off_keeps_its_name(world: World) -> None:
+    server, _, for_clients = world.init("p1")
+    client = world.add("p2", *for_clients).up()
+    until_whole([server], [client])
+    twin = world.add("p3")
+    twin.name = client.name
+    twin.set_arguments(for_clients)
+    world.network.set_faults(network.split({"p2"}, {"p1", "p3"}))
+    try:
+        until("it seems to have failed", lambda: alive(server) == ["p1"])
+        twin.start()
+        until("the twin is told what to do", lambda: "quorate force-leave p2" in twin.printed())
+    finally:
+        world.network.heal()
+    until("it writes again", lambda: client.request("PUT", "/v1/kv/a", b"1")[0] == 200)
+    twin.wait_for_end()
+
+    # A machine that was rebuilt has the same address.
+    client.kill()
+    client.wipe()
+    until_whole([server], [client.up()])
+
+
+def is_back(client: Node, server: Node) -> None:
+    until(f"{client.name} writes", lambda: client.request("PUT", "/v1/kv/a", b"1")[0] == 200)
+    until("its service is in DNS", lambda: server.dig("web.service.consul") == client.dig("web.service.consul") == [client.address])
+
+
+def clients_follow_servers_that_were_rebuilt_with_the_same_secret(world: World) -> None:
+    printed = subprocess.check_output([QUORATE_BIN, "cluster", "secrets"], env=ENVIRONMENT, text=True)
+    secrets = dict(line.split("=") for line in printed.splitlines() if not line.startswith("#"))
+    world.token = secrets["CONSUL_HTTP_TOKEN"]
+    server = world.add("q1", "-server", '-hcl=init { node = "q1" servers = 1 }')
+    server.environment["QUORATE_INIT_SECRET"] = secrets["QUORATE_INIT_SECRET"]
+    client = world.add("q2", f"-retry-join={server.address}", f"-join-token={secrets['QUORATE_JOIN_TOKEN']}")
+    until_whole([server.up()], [client.up()])
+    client.quorate("services", "register", "-name=web", "-port=1")
+    snapshot = str(world.directory / "backup.snap")
+    server.quorate("snapshot", "save", snapshot)
+    server.kill()
+    server.wipe()
+    server.up().quorate("snapshot", "restore", snapshot)
+    is_back(client, server)
+
+    # A server that was removed has the first CA's key. So the first token must not lead there once that is replaced.
+    first_root = client.kept()["roots"][0]
+    server.quorate("cluster", "rotate")
+    until("the client has dropped the first root", lambda: first_root not in client.kept()["roots"])
+    server.kill()
+    server.wipe()
+    server.up()
+    until("the client asks for a new token", lambda: "quorate cluster token create" in client.log_tail(3))
+    assert "q2" not in server.quorate("cluster", "status")
+
+
+def a_new_token_brings_a_client_back_with_its_services(world: World) -> None:
+    server, _, for_clients = world.init("b1")
+    client = world.add("b2", *for_clients).up()
+    until_whole([server], [client])
+    client.quorate("services", "register", "-name=web", "-port=1")
+
+    def rebuild() -> None:
+        snapshot = str(world.directory / "backup.snap")
+        server.quorate("snapshot", "save", snapshot)
+        server.kill()
+        server.wipe()
+        world.token = (server.up().data / "management-token").read_text().strip()
+        server.quorate("snapshot", "restore", snapshot)
+
+    for lose_it in [
+        lambda: server.quorate("cluster", "remove", "b2"),
+        lambda: [server.quorate("cluster", "rotate") for _ in range(9)],
+        rebuild,
+    ]:
+        client.stop()
+        lose_it()
+        client.set_arguments(invited(server))
+        client.up()
+        is_back(client, server)
+
+
+def an_application_cannot_prevent_maintenance(world: World) -> None:
+    server, _, _ = world.init("m1")
+    server.quorate("services", "register", "-name=db", "-port=1")
+    token = server.quorate("cluster", "app-token", "web")
+    for check_id, target in [("_service_maintenance:db", ["-service=db"]), ("_node_maintenance", [])]:
+        service = {"Name": "web", "Check": {"TTL": "10m", "CheckID": check_id, "Status": "passing"}}
+        assert server.request("PUT", "/v1/agent/service/register", service, token=token)[0] == 200
+        until("db is in DNS", lambda: server.dig("db.service.consul"))
+        server.quorate("maint", "-enable", *target)
+        until("db has left DNS", lambda: not server.dig("db.service.consul"))
+        server.quorate("maint", "-disable", *target)
+
+
 def machines_start_unattended_in_any_order(world: World) -> None:
     printed = subprocess.check_output([QUORATE_BIN, "cluster", "secrets"], env=ENVIRONMENT, text=True)
     secrets = dict(line.split("=") for line in printed.splitlines() if not line.startswith("#"))
@@ -250,6 +345,10 @@ STORIES = [
     a_server_finds_those_that_joined_after_it,
     a_full_disk_cuts_no_node_off,
     a_running_node_keeps_its_name,
+    a_node_that_is_cut_off_keeps_its_name,
+    clients_follow_servers_that_were_rebuilt_with_the_same_secret,
+    a_new_token_brings_a_client_back_with_its_services,
+    an_application_cannot_prevent_maintenance,
     machines_start_unattended_in_any_order,
     a_lone_server_becomes_the_first_with_its_data,
 ]

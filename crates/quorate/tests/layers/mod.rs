@@ -157,6 +157,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "mesh",
             "migration",
             "node",
+            "peer",
             "protocol",
             "proxy",
             "scripts",

@@ -60,7 +60,8 @@ pub use self::acl::limits::RequestLimits;
 pub use self::acl::{Acl, AclConfig, AgentToken, AgentTokens, DownPolicy, checked_template};
 pub use self::certificates::agent_ca::{Introducer, Issuing, Newcomer};
 pub use self::certificates::enrolment::{
-    Credential, Enrolment, EnrolmentError, Entry, InUse, Init, IssuedFiles, Joiner, Membership, Renewal,
+    Credential, Enrolment, EnrolmentError, Entry, InUse, Init, IssuedFiles, Joiner, Membership, NotPinned,
+    PinnedServer, Renewal,
 };
 pub use self::certificates::identities::{Identities, IdentityRequest, KnownRoots, Leaf};
 pub use self::client::Subject;

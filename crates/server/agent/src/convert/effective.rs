@@ -28,7 +28,7 @@ pub(super) enum Ineffective {
     OtherService(String),
     #[error("ProxyHTTP and ProxyGRPC have no effect; set Expose.Checks in the service's proxy")]
     Proxied,
-    #[error("{0} takes a host and a port, without a user or a password")]
+    #[error("{0} takes a host and a port, without a user, a password or a query")]
     Login(&'static str),
     #[error("two different checks have the ID {0:?}")]
     SameId(String),
@@ -64,7 +64,7 @@ pub(super) fn check(check: &AgentCheckDefinition) -> Result<(), Ineffective> {
     possible_numbers(check)?;
     // Outputs have the address, and everybody can read them.
     let addresses = [("TCP", &check.tcp), ("UDP", &check.udp), ("GRPC", &check.grpc), ("H2PING", &check.h2ping)];
-    if let Some((field, _)) = addresses.into_iter().find(|(_, address)| address.contains('@')) {
+    if let Some((field, _)) = addresses.into_iter().find(|(_, address)| address.contains(['@', '?'])) {
         return Err(Ineffective::Login(field));
     }
     no_unused_fields(check)
@@ -209,6 +209,7 @@ mod tests {
             (r#""TCP":"x","Interval":"1s","Timeout":"-1s""#, "Timeout must not be negative"),
             (r#""TTL":"1s","DeregisterCriticalServiceAfter":"-1m""#, "DeregisterCriticalServiceAfter must not be"),
             (r#""TTL":"1s","SuccessBeforePassing":-1"#, "SuccessBeforePassing must not be negative"),
+            (r#""UDP":"x:1/?password=p","Interval":"1s""#, "UDP takes a host and a port"),
             (r#""TCP":"u:p@x:1","Interval":"1s""#, "TCP takes a host and a port"),
             (r#""TCP":"x","Interval":"1s","Method":"POST""#, "Method has no effect without HTTP"),
             (r#""GRPC":"x","Interval":"1s","Header":{"a":["b"]}"#, "Header has no effect without HTTP"),

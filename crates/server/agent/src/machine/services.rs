@@ -209,6 +209,10 @@ impl Machine {
 
     fn maintenance(&mut self, now: u64, service_id: &str, reason: Option<Reason<'_>>) -> Changed {
         let id = maintenance_of(service_id);
+        // A client may have registered an ordinary check with this id. That must not pass for maintenance.
+        if reason.is_some() && self.checks.get(&*id).is_some_and(|old| old.definition.check != Check::Maintenance) {
+            self.remove_check(now, &Id::from(&*id));
+        }
         let notes = self.checks.get(&*id).map(|entry| &*entry.definition.notes);
         match reason {
             Some(Reason { text, token }) if notes.is_none_or(|old| !text.is_empty() && text != old) => {

@@ -96,11 +96,13 @@ fn has_ended(child: Pid) -> bool {
     !matches!(waitid(WaitId::Pid(child), options), Ok(None))
 }
 
-/// Adds the program's name to the reason why it did not start. A name with a space is often a whole command line, whose
-/// arguments may be secret.
+/// Adds the program's name to the reason why it did not start. A name with a space or `=` is often a whole command
+/// line or a variable, which may be secret.
 fn named(program: &OsStr, error: &io::Error) -> io::Error {
     let name = program.to_string_lossy();
-    let name = name.split_once(char::is_whitespace).map_or_else(|| name.to_string(), |(first, _)| format!("{first} …"));
+    let name = name
+        .split_once(|it: char| it.is_whitespace() || it == '=')
+        .map_or_else(|| name.to_string(), |(first, _)| format!("{first} …"));
     let message = match error.kind() {
         ErrorKind::NotFound if !name.contains('/') => format!("exec: {name:?}: executable file not found in $PATH"),
         _ => format!("fork/exec {name}: {}", dial::words(error)),

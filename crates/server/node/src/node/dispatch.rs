@@ -1,7 +1,7 @@
 //! Which part of a node answers which request.
 
 use quorate_consensus::BoxFuture;
-use quorate_protocol::{Archive, Body, Caller, Consistency, ReadError, Refusal, Reply, StatusFreshness};
+use quorate_protocol::{Archive, Body, Consistency, ReadError, Refusal, Reply, Request, StatusFreshness};
 
 use super::Node;
 use crate::routing::LeaderWait;
@@ -12,14 +12,14 @@ impl Node {
     #[inline(never)]
     pub(super) fn dispatch<'a>(
         &'a self,
-        caller: &'a Caller,
-        body: &'a Body,
+        request: &'a Request,
         wait: LeaderWait,
     ) -> BoxFuture<'a, Result<Reply, Refusal>> {
-        Box::pin(self.admit_and_answer(caller, body, wait))
+        Box::pin(self.admit_and_answer(request, wait))
     }
 
-    async fn admit_and_answer(&self, caller: &Caller, body: &Body, wait: LeaderWait) -> Result<Reply, Refusal> {
+    async fn admit_and_answer(&self, request: &Request, wait: LeaderWait) -> Result<Reply, Refusal> {
+        let Request { caller, client, body, .. } = request;
         let permissions = self.acl.admit(caller, body, wait).await?;
         Ok(match body {
             Body::Propose(proposal) => Reply::Written(self.writes.propose(&permissions, proposal, wait).await?),
@@ -63,7 +63,7 @@ impl Node {
                 Box::pin(self.reads.inspect(&permissions, inspect, *consistency, wait)).await?
             }
             Body::Pool(request) => Reply::Pool(self.datacenters.ask_pool(&permissions, request).await?),
-            Body::Ca(request) => Box::pin(self.ca.ask(request, wait)).await?,
+            Body::Ca(request) => Box::pin(self.ca.ask(request, *client, wait)).await?,
             Body::ServiceCa(request) => Box::pin(self.service_ca.ask(request, wait)).await?,
             Body::Config(request) => {
                 Reply::Configured(Box::pin(self.config_writer.change(&permissions, request, wait)).await?)

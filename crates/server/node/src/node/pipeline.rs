@@ -151,7 +151,7 @@ impl Node {
         match &request.body {
             Body::Ask(ask) => self.reads.ask(request, ask, wait).await,
             Body::Events(ask) => Box::pin(self.pool.ask_events(request, ask, wait)).await,
-            body => Served::Now(self.dispatch(&request.caller, body, wait).await),
+            _ => Served::Now(self.dispatch(request, wait).await),
         }
     }
 }

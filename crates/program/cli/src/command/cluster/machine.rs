@@ -1,10 +1,12 @@
 //! `cluster init` and `cluster join`: set up the agent that systemd runs on this machine.
 //!
-//! They add one file to its configuration. It has a secret only until the agent has started; after a failure it is gone.
+//! They add one file to its configuration. It has a secret only until the agent has started. What can be checked is
+//! checked before the agent is stopped, and after a failure or Ctrl-C the machine is as it was.
 
 use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use quorate_api::client::{Client, ClientSettings, Query};
 use quorate_base::Host;
@@ -12,15 +14,18 @@ use quorate_ca::{InitSecret, Invitation, TokenKind};
 use quorate_config::network::Machine;
 use quorate_config::settings::{Mode, remembers_members};
 use quorate_config::{Purpose, Settings, Sources, input, introduced};
-use quorate_node::Membership;
+use quorate_node::{Entry, Membership, NotPinned, PinnedServer};
+use quorate_peer::{Tls, TlsSettings};
+use quorate_scripts::child::Shutdown;
 use serde_json::{Value, json};
 use tokio::process::Command;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::tokens::New;
 use super::{has_open_policy, overview, while_open};
 use crate::agent::Agent;
 use crate::command::connect::{MANAGEMENT_TOKEN_FILE, get};
-use crate::command::output::{Failure, print, print_block};
+use crate::command::output::{Failure, note, print, print_block};
 use crate::command::systemd::{output, systemctl};
 use crate::flags::{ClusterInitFlags, ClusterJoinFlags, MachineFlags};
 
@@ -29,6 +34,11 @@ const FILE: &str = "quorate_cluster.json";
 
 /// How many servers a new datacenter gets a token for, with the first.
 const SERVERS_USUAL: u64 = 3;
+/// How long a client agent may take to get back in. Gossip may first have to notice that its last run has ended.
+const JOIN_AGAIN_TIMEOUT: Duration = Duration::from_mins(1);
+/// Longer than an election.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 pub(super) async fn init(flags: &ClusterInitFlags, agent: &dyn Agent) -> Result<(), Failure> {
     if flags.servers == 0 {
@@ -100,10 +110,18 @@ async fn set_up(
     let failed =
         || Failure::of(if file.exists() { "Error replacing the cluster's file" } else { "Error writing a file" });
     let before = read(config_dir).ok();
-    if before.as_ref().is_some_and(has_joined) {
+    let joined = before.as_ref().filter(|settings| membership(settings).is_some_and(|it| it.is_admitted()));
+    if let Some(settings) = joined
+        && (settings.cluster.is_server || has_leader(settings).await)
+    {
         return Err(Failure::new("This machine belongs to a cluster already; quorate cluster status shows it"));
     }
+    let joins_again = joined.is_some();
     let member = before.filter(is_member);
+    if member.as_ref().is_some_and(|before| !before.cluster.is_server) && lasting["server"] == true {
+        const REMEDY: &str = "use the command for client agents, or move its data directory aside to make it a server";
+        return Err(Failure::new(format!("This machine is a client agent; {REMEDY}")));
+    }
     member.iter().for_each(|settings| keep_working(settings, &mut lasting));
     lasting["bootstrap_expect"] = 0.into();
     for (key, value) in [("bind_addr", bind), ("datacenter", datacenter), ("node_name", node)] {
@@ -112,28 +130,90 @@ async fn set_up(
     server_port.iter().for_each(|port| lasting["ports"] = json!({"server": port}));
     let mut first = lasting.clone();
     secrets.as_object().into_iter().flatten().for_each(|(key, secret)| first[key] = secret.clone());
+    let replaced = std::fs::read(&file).ok().map(|bytes| quorate_json::from_slice::<Value>(&bytes));
+    let replaced = replaced.transpose().map_err(Failure::of("Error reading the cluster's file"))?;
+    let was_active = state.contains("ActiveState=active");
+    let mut shutdown = Shutdown::listen().map_err(Failure::of("Error listening to signals"))?;
     write(&file, &first).map_err(failed())?;
-    let checked = read(config_dir).and_then(|settings| agent.validate(&settings).map(|_| settings));
-    let started = match checked {
-        Ok(settings) => {
-            // A client agent that is stopped leaves the cluster, and its sessions end. It may not be running.
-            if member.is_some_and(|before| !before.cluster.is_server) {
-                let _ = systemctl(&["kill", "--signal=SIGKILL"], unit).await;
-            }
-            start(unit).await.map(|()| settings)
+    let mut has_stopped = false;
+    let setting_up = async {
+        let settings = read(config_dir).and_then(|settings| agent.validate(&settings).map(|_| settings));
+        let settings = settings.map_err(|error| error.to_string())?;
+        check_servers(&settings, was_active).await?;
+        has_stopped = true;
+        // A client agent that is stopped leaves the cluster, and its sessions end. It may not be running.
+        if member.is_some_and(|before| !before.cluster.is_server) {
+            let _ = systemctl(&["kill", "--signal=SIGKILL"], unit).await;
         }
-        Err(error) => Err(error.to_string()),
+        start(unit).await?;
+        if joins_again {
+            until_back(&settings, unit).await?;
+        }
+        Ok(settings)
+    };
+    let started = tokio::select! {
+        started = setting_up => started,
+        () = shutdown.requested() => Err("Interrupted; the machine is set up as it was before".to_owned()),
     };
     match started {
         Ok(settings) => write(&file, &lasting).map(|()| settings).map_err(failed()),
         Err(problem) => {
-            std::fs::remove_file(&file).map_err(failed())?;
-            if state.contains("ActiveState=active") {
-                systemctl(&["start", "--no-block"], unit).await.map_err(Failure::new)?;
+            replaced.map_or_else(|| std::fs::remove_file(&file), |old| write(&file, &old)).map_err(failed())?;
+            if has_stopped {
+                let words: &[&str] = if was_active { &["restart", "--no-block"] } else { &["stop"] };
+                systemctl(words, unit).await.map_err(Failure::new)?;
             }
             Err(Failure::new(problem).multiline())
         }
     }
+}
+
+/// Finds out whether the token fits the servers, while the agent still runs as before. An agent that doesn't run loses
+/// nothing by waiting for servers that have yet to start.
+async fn check_servers(settings: &Settings, is_running: bool) -> Result<(), String> {
+    let Some((enrolment, joiner)) = settings.certificates.enrolment.as_ref().zip(settings.certificates.joiner()) else {
+        return Ok(());
+    };
+    let Some(Entry::Join(token)) = joiner.entry() else { return Ok(()) };
+    let host = Host::real();
+    let tls = Tls::new(&host, TlsSettings::default()).map_err(|error| error.to_string())?;
+    let mut problems = Vec::new();
+    for address in &enrolment.servers {
+        let server = PinnedServer::at(&host, &tls, address, token, &joiner.issuing().domain).await;
+        match server.and_then(|server| server.of_datacenter(&settings.datacenter)) {
+            Ok(_) => return Ok(()),
+            Err(problem) => problems.push(problem),
+        }
+    }
+    if problems.is_empty() {
+        return Ok(());
+    }
+    let reasons = Vec::from_iter(problems.iter().map(ToString::to_string)).join("; ");
+    if is_running || problems.iter().any(|problem| !matches!(problem, NotPinned::Unreachable(_))) {
+        return Err(format!("Nothing was changed: {reasons}"));
+    }
+    note(format!("Waiting for a server: {reasons}"));
+    Ok(())
+}
+
+/// A client agent that has joined before starts without its servers, and uses its token later.
+async fn until_back(settings: &Settings, unit: &str) -> Result<(), String> {
+    let deadline = Instant::now() + JOIN_AGAIN_TIMEOUT;
+    while !has_leader(settings).await {
+        if Instant::now() > deadline {
+            return Err(format!("The agent has not got back into the cluster. `journalctl -u {unit}` says why"));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    Ok(())
+}
+
+/// Whether the agent runs, and the servers answer it.
+async fn has_leader(settings: &Settings) -> bool {
+    let Ok(client) = client(settings, String::new()) else { return false };
+    let query = Query::default();
+    let leader = timeout(LEADER_TIMEOUT, get::<String>(&client, "/v1/status/leader", &[], &query, "")).await;
+    matches!(leader, Ok(Ok(leader)) if !leader.is_empty())
 }
 
 fn read(directory: &Path) -> Result<Settings, quorate_config::ConfigError> {
@@ -162,9 +242,8 @@ fn keep_working(before: &Settings, lasting: &mut Value) {
     }
 }
 
-fn has_joined(settings: &Settings) -> bool {
-    let kept = Membership::load(&*Host::real().disk, &introduced::files(&data_directory(settings)));
-    kept.is_ok_and(|kept| kept.is_some_and(|it| it.is_admitted()))
+fn membership(settings: &Settings) -> Option<Membership> {
+    Membership::load(&*Host::real().disk, &introduced::files(&data_directory(settings))).ok()?
 }
 
 /// Writes a file that only root and the group of its directory can read.
@@ -200,7 +279,10 @@ async fn start(unit: &str) -> Result<(), String> {
 
 /// A client of the new agent, with the management token.
 fn manager(settings: &Settings, token_file: &Path) -> anyhow::Result<Client> {
+    client(settings, input::trim(&input::read(token_file)?).to_owned())
+}
+
+fn client(settings: &Settings, token: String) -> anyhow::Result<Client> {
     let address = settings.addresses.http.first().ok_or_else(|| anyhow::anyhow!("the agent has no HTTP port"))?;
-    let token = input::trim(&input::read(token_file)?).to_owned();
     Ok(Client::with_settings(address.to_string().parse()?, ClientSettings { token, ..ClientSettings::default() }))
 }

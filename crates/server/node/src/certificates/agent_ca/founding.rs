@@ -3,7 +3,7 @@
 use quorate_protocol::{Founding, Refusal};
 use quorate_state::{
     ANONYMOUS_TOKEN, AclEntry, AclOperation, BuiltInCa, FORMAT_OF_JOINING_LATER, Federate, Link, OPEN_POLICY,
-    OPEN_POLICY_NAME, Operation, Policy, Response, RosterOperation, Rotation, Token,
+    OPEN_POLICY_NAME, Operation, Policy, PreparedQuery, Response, RosterOperation, Rotation, Secret, Token,
 };
 
 use super::Ca;
@@ -54,6 +54,7 @@ impl Ca {
         }
         if founding.admits_anonymous && made.is_none() {
             self.admit_anonymous(leader).await?;
+            self.clear_query_tokens(leader).await?;
         }
         let ca = match made {
             Some(made) => made.succeeded_by(&founding.ca, &self.local.host).map_err(not_made)?,
@@ -76,6 +77,17 @@ impl Ca {
             Some(_) => AclOperation::Create(AclEntry::Token(token)),
         };
         commit(leader, operation).await.map(drop)
+    }
+
+    /// Without ACLs, the token of a prepared query was ignored. It would now be unknown, and stop the query.
+    async fn clear_query_tokens(&self, leader: Leading<'_>) -> Result<(), Refusal> {
+        let state = self.store.snapshot();
+        let is_unknown = |token: &Secret| !token.exposed.is_empty() && state.token_by_secret(&token.digest()).is_none();
+        for query in Vec::from_iter(state.queries().filter(|query| is_unknown(&query.token))) {
+            let query = PreparedQuery { token: Secret::default(), ..PreparedQuery::clone(query) };
+            leader.commit(&Operation::QueryUpdate(query.into())).await?;
+        }
+        Ok(())
     }
 
     /// Lets requests without a token do all that they could without ACLs.

@@ -5,6 +5,7 @@
 //! - Only a node that joined with a token for servers gets the CA's key, or the name of servers.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
@@ -52,12 +53,13 @@ impl Ca {
         &self,
         applicant: &Applicant,
         application: &Application,
+        from: Option<IpAddr>,
         wait: LeaderWait,
     ) -> Result<Grant, Refusal> {
         let signer = self.registrar(wait).await?;
         let name = &applicant.names.node;
         let enrolled = async {
-            let id = self.admit(signer, applicant, application).await?;
+            let id = self.admit(signer, applicant, application, from).await?;
             self.provide_token(signer.leader, id, name).await?;
             self.grant(signer, applicant, id).await
         };
@@ -70,6 +72,7 @@ impl Ca {
         signer: Signer<'_>,
         applicant: &Applicant,
         application: &Application,
+        from: Option<IpAddr>,
     ) -> Result<Uuid, Refusal> {
         let state = self.store.snapshot();
         let roster = Membership::of(&state)?.roster;
@@ -89,7 +92,8 @@ impl Ca {
             return check_names().map(|()| id);
         }
         let Some(join_token) = join_token.as_ref().filter(|_| !roster.revoked.contains(&id)) else {
-            const REMEDY: &str = "to join again, start it with an empty data directory and a new join token";
+            const REMEDY: &str =
+                "to join again, start it with a new join token, and a server with an empty data directory";
             return Err(Refusal::denied(format!("{name:?} was removed or replaced; {REMEDY}")));
         };
         let token = self.check_token(roster, join_token, &role)?;
@@ -100,7 +104,7 @@ impl Ca {
         }
         check_names()?;
         if let Some(namesake) = namesake {
-            self.check_replaceable(namesake, id, *is_server).await?;
+            self.check_replaceable(namesake, id, *is_server, from).await?;
         }
         let node = JoinedNode {
             id,
@@ -146,15 +150,22 @@ impl Ca {
     }
 
     /// A machine that was rebuilt comes back under its name. One that runs must not lose its name to a newcomer, not even
-    /// while it restarts.
-    async fn check_replaceable(&self, old: &JoinedNode, new: Uuid, is_server: bool) -> Result<(), Refusal> {
+    /// while it restarts or is cut off.
+    async fn check_replaceable(
+        &self,
+        old: &JoinedNode,
+        new: Uuid,
+        is_server: bool,
+        from: Option<IpAddr>,
+    ) -> Result<(), Refusal> {
         let name = &old.name;
         if old.is_server && !is_server {
             return Err(Refusal::denied(format!(
                 "{name:?} is the name of a server; choose a different one with -node"
             )));
         }
-        let seems_alive = self.pool()?.member(name).is_some_and(|member| !member.is_gone());
+        let member = self.pool()?.member(name);
+        let seems_alive = member.as_ref().is_some_and(|member| !member.is_gone());
         let answers =
             seems_alive && matches!(timeout(PING_TIMEOUT, self.pool()?.ping_by_stream(name)).await, Ok(Ok(())));
         let mut rivals = self.rivals.lock().or_abort();
@@ -170,6 +181,16 @@ impl Ca {
             // That is no denial: the old one may have died a moment ago.
             return Err(Refusal::Conflict(format!(
                 "a node that is alive has the name {name:?}; choose one with -node"
+            )));
+        }
+        // Silence proves nothing, but two machines don't have one address. A server's token was made for this machine.
+        let may_be_cut_off = member.map(|it| Member::from(&it)).is_some_and(|it| {
+            it.presence != Presence::Left && from.map(|ip| ip.to_canonical()) != Some(it.address.ip().to_canonical())
+        });
+        if may_be_cut_off && !is_server {
+            return Err(Refusal::Conflict(format!(
+                "the node {name:?} has a different address, and may only be cut off; if it is gone for good, run \
+                 `quorate force-leave {name}`, or else choose a different name with -node"
             )));
         }
         Ok(())

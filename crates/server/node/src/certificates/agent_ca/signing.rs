@@ -39,11 +39,16 @@ pub(super) struct Signer<'a> {
 
 impl Ca {
     /// Answers a request whose caller has the permission that it needs.
-    pub(crate) async fn ask(&self, request: &CaRequest, wait: LeaderWait) -> Result<Reply, Refusal> {
+    pub(crate) async fn ask(
+        &self,
+        request: &CaRequest,
+        from: Option<IpAddr>,
+        wait: LeaderWait,
+    ) -> Result<Reply, Refusal> {
         let is_for_joining = self.issuing.as_ref().is_some_and(|issuing| issuing.is_for_joining);
         Ok(match request {
             CaRequest::Enrol(applicant, application) => {
-                Reply::Grant(self.enrol(applicant, application, wait).await?.into())
+                Reply::Grant(self.enrol(applicant, application, from, wait).await?.into())
             }
             CaRequest::Found(founding) => self.found(founding, wait).await.map(|()| Reply::Done)?,
             CaRequest::CreateJoinToken(role, lifetime, uses) => {

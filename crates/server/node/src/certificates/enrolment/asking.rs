@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
-use quorate_peer::DialProblem;
+use quorate_peer::{DialProblem, Tls};
 use quorate_protocol::{Applicant, Body, BoxFuture, CaRequest, Caller, Grant, Refusal, Reply, Request, message};
 use quorate_state::{FORMAT_BASELINE, FORMAT_OF_JOINING_LATER};
 use tokio::time::sleep;
@@ -120,7 +120,7 @@ impl Enrolment {
     ) -> Result<Decision, EnrolmentError> {
         if self.joiner().is_some() {
             self.trust_pinned(address).await?;
-            return Ok(self.join_at(address, request, greeted).await?.and_then(grant));
+            return Ok(self.join_at(&self.tls, address, request, greeted).await?.and_then(grant));
         }
         let encoded = message::encode_request(&self.request(request.clone(), caller), FORMAT_BASELINE)?;
         let mut own = pin!(quorate_peer::enrol(&self.host, &self.tls, address, &encoded, greeted));
@@ -153,13 +153,14 @@ impl Enrolment {
     /// Only a denial is the cluster's decision. A server that has no leader may be the only one without.
     pub(super) async fn join_at(
         &self,
+        tls: &Tls,
         address: &str,
         request: &CaRequest,
         greeted: &AtomicBool,
     ) -> Result<Result<Reply, Failure>, EnrolmentError> {
         // The name in the server's certificate has shown its datacenter.
         let encoded = message::encode_request(&Request::local(Body::Ca(request.clone())), FORMAT_OF_JOINING_LATER)?;
-        let reply = quorate_peer::enrol(&self.host, &self.tls, address, &encoded, greeted).await;
+        let reply = quorate_peer::enrol(&self.host, tls, address, &encoded, greeted).await;
         match message::decode_reply(&reply?)? {
             Ok(reply) => Ok(Ok(reply)),
             Err(denial @ Refusal::Denied(_)) => Ok(Err(Failure::Denied(denial.to_string()))),

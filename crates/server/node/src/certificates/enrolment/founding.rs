@@ -77,7 +77,7 @@ impl Enrolment {
             for address in self.each_server(servers).await {
                 let asking = async {
                     self.trust_primary(&address, invitation).await?;
-                    self.join_at(&address, &request, &AtomicBool::default()).await
+                    self.join_at(&self.tls, &address, &request, &AtomicBool::default()).await
                 };
                 match asking.await {
                     Ok(Ok(Reply::FederationAccess(access))) => return Ok(access.into()),

@@ -23,6 +23,7 @@ use tracing::{debug, warn};
 use uuid::Uuid;
 
 use super::membership::{Membership, SERVERS_MAX};
+use super::pinned::PinnedServer;
 use super::{Credential, Enrolment, EnrolmentError, Failure, Renewal, files};
 use crate::certificates::agent_ca::Issuing;
 use crate::certificates::agent_ca::rotation::REVISION_TAG;
@@ -73,14 +74,14 @@ pub struct InUse {
 
 /// A node's way into a cluster that is joined with tokens.
 pub struct Joiner {
-    is_server: bool,
+    pub(super) is_server: bool,
     /// Where it will listen, if it is a server.
     pub(super) server_port: SocketAddr,
     entry: Option<Entry>,
     /// The names and lifetimes, for what a server signs itself.
     issuing: Issuing,
     /// As it is in the file.
-    membership: Mutex<Membership>,
+    pub(super) membership: Mutex<Membership>,
 }
 
 impl Joiner {
@@ -176,6 +177,7 @@ impl Enrolment {
         }
         membership.node.clone_from(&self.names.node);
         membership.datacenter.clone_from(&self.datacenter);
+        membership.joined_with = joiner.invitation().map(|token| token.id().to_string());
         self.remember(joiner, membership).await?;
         let anybody = Caller::anonymous();
         match &joiner.entry {
@@ -252,29 +254,15 @@ impl Enrolment {
     pub(super) async fn trust_pinned(&self, address: &str) -> Result<(), EnrolmentError> {
         let joiner = self.joiner().filter(|joiner| !joiner.membership().has_joined());
         let Some((joiner, invitation)) = joiner.and_then(|it| Some((it, it.invitation()?))) else { return Ok(()) };
-        let (pinned, _) = self.pinned_at(address, &invitation).await?;
-        self.trust(pinned, joiner.issuing.server_name(&self.datacenter))
+        let server = PinnedServer::at(&self.host, &self.tls, address, &invitation, &joiner.issuing.domain).await?;
+        Ok(server.of_datacenter(&self.datacenter)?.trust(&self.tls)?)
     }
 
     /// Before a datacenter shows its join token, trusts the primary. Its name is in the certificates of its servers.
     pub(super) async fn trust_primary(&self, address: &str, invitation: &Invitation) -> Result<(), EnrolmentError> {
-        let (pinned, own) = self.pinned_at(address, invitation).await?;
         let domain = self.joiner().map_or("", |joiner| &joiner.issuing.domain);
-        let name = cluster::server_name_of(&own, domain);
-        self.trust(pinned, name.ok_or_else(|| format!("{address} is not a server in the domain {domain:?}"))?)
-    }
-
-    /// The roots at an address that a token pins, and the certificate that is shown with them.
-    async fn pinned_at(
-        &self,
-        address: &str,
-        token: &Invitation,
-    ) -> Result<(Roots, CertificateDer<'static>), EnrolmentError> {
-        let chain = quorate_peer::certificates_at(&self.host, &self.tls, address).await?;
-        let pinned = Roots::from_iter(chain.iter().filter(|certificate| token.pins(certificate)).cloned());
-        let own = chain.into_iter().next().filter(|_| !pinned.is_empty());
-        let own = own.ok_or_else(|| format!("{address} is not a server of the cluster that the join token is for"))?;
-        Ok((pinned, own))
+        let server = PinnedServer::at(&self.host, &self.tls, address, invitation, domain).await?;
+        Ok(server.trust(&self.tls)?)
     }
 
     /// Trusts these roots, for a node that has no certificate to present.
@@ -404,6 +392,6 @@ fn is_alone(node: &Requester, membership: &Membership) -> bool {
         && !claimants(gossip).any(|server| server.presence == Presence::Alive && *server.name != **gossip.name())
 }
 
-fn roots<T: FromIterator<CertificateDer<'static>>>(pems: &[String]) -> T {
+pub(super) fn roots<T: FromIterator<CertificateDer<'static>>>(pems: &[String]) -> T {
     pems.iter().filter_map(|root| agents::decode(root)).collect()
 }

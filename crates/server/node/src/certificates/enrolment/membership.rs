@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use quorate_base::Disk;
+use quorate_ca::Invitation;
 use quorate_gossip::keyring::Keyring;
 use quorate_protocol::{ClusterAccess, Grant};
 use quorate_state::{FederationAccess, Root, Secret};
@@ -12,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::files::{self, IssuedFiles};
 use crate::routing::members::Member;
 
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
 /// How many servers a node remembers of those that it has seen in gossip.
 pub(super) const SERVERS_MAX: usize = 64;
 
@@ -44,6 +45,9 @@ pub struct Membership {
     /// Since version 2.
     #[serde(default, with = "as_record")]
     pub(super) federation: Option<Arc<FederationAccess>>,
+    /// The id of the join token that it has used last. Since version 3.
+    #[serde(default)]
+    pub(super) joined_with: Option<String>,
 }
 
 /// Stores the access to other datacenters as the log does, in base64.
@@ -101,6 +105,11 @@ impl Membership {
     /// Whether a leader has put the node into the roster. A server may have the keys before that.
     pub fn is_admitted(&self) -> bool {
         self.token.is_some()
+    }
+
+    /// Whether this is the token with which the node has joined last.
+    pub(super) fn has_used(&self, token: &Invitation) -> bool {
+        self.joined_with == Some(token.id().to_string())
     }
 
     /// Whether this is the first server, and has yet to make the cluster.

@@ -7,6 +7,7 @@
 //!
 //! **Invariant:** each certificate has a new key, which never leaves this machine.
 
+mod again;
 mod asking;
 mod files;
 mod first_server;
@@ -14,6 +15,7 @@ mod founding;
 mod inherited;
 mod joining;
 mod membership;
+mod pinned;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -36,6 +38,7 @@ pub use self::files::IssuedFiles;
 use self::joining::News;
 pub use self::joining::{Entry, InUse, Init, Joiner};
 pub use self::membership::Membership;
+pub use self::pinned::{NotPinned, PinnedServer};
 use crate::acl::AgentToken;
 use crate::certificates::identities::Identities;
 use crate::certificates::requester::Requester;
@@ -102,6 +105,8 @@ pub enum EnrolmentError {
     Dial(#[from] DialError),
     #[error(transparent)]
     Tls(#[from] TlsError),
+    #[error(transparent)]
+    NotPinned(#[from] NotPinned),
     #[error(transparent)]
     Unsendable(#[from] Unsendable),
     #[error(transparent)]
@@ -303,8 +308,11 @@ impl Enrolment {
                 Err(refusal) => refusal.to_string(),
             },
         };
-        let enrolled = self.enrol(applicant, &agent, &self.addresses(live)).await;
-        enrolled.map_err(|problems| format!("{refusal}; {problems}").into())
+        let addresses = self.addresses(live);
+        match self.enrol(applicant.clone(), &agent, &addresses).await {
+            Ok(grant) => Ok(grant),
+            Err(problems) => Box::pin(self.join_again(&applicant, &addresses, format!("{refusal}; {problems}"))).await,
+        }
     }
 
     fn request(&self, request: CaRequest, caller: &Caller) -> Request {
