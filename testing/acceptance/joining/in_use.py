@@ -4,7 +4,7 @@ import shlex
 
 from lib.checks import same
 from lifecycle import STABLE, application
-from nodes import COMMAND, Node, World, alive, until, until_whole
+from nodes import COMMAND, Node, World, alive, invited, until, until_whole
 from strangers import KEY, is_shut_out
 
 
