@@ -32,7 +32,9 @@ pub(super) enum AnyView {
 #[serde(rename_all = "PascalCase")]
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "HistoryHorizon"))]
 pub(in crate::routes) struct HorizonView {
+    /// The index.
     index: u64,
+    /// Its time.
     time: Time,
 }
 
@@ -197,6 +199,7 @@ pub(in crate::routes) struct StatusView {
     max_age: String,
     /// The prefixes of keys about which nothing is kept.
     excluded: Vec<String>,
+    /// Its parts.
     logs: Vec<LogView>,
 }
 
@@ -207,6 +210,7 @@ pub(in crate::routes) struct StatusView {
 pub(in crate::routes) struct LogView {
     /// `keys`, `config`, `catalog`, `acl` or `cluster`.
     name: &'static str,
+    /// Its size.
     bytes: u64,
     /// Its share of the total.
     max_bytes: u64,
