@@ -26,6 +26,7 @@ def mistakes_change_nothing(client: Shell, for_servers: str, for_clients: str) -
         (for_clients.replace(" join ", " join -datacenter=east "), "use -datacenter=dc1"),
         (re.sub(r"qjc_\w+", foreign, for_clients), "not a server of the cluster"),
         (for_clients.replace(" join ", " join -server-port=1 "), "Nothing was changed"),
+        (for_clients.replace(" join ", " join -bind=10.0.0.99 "), "can't bind to 10.0.0.99"),
     ]:
         has_passed, printed = client.attempt(command)
         after = client.run("systemctl show --property=MainPID quorate; ls /etc/quorate")
@@ -48,7 +49,7 @@ def story(page: Page, directory: pathlib.Path) -> None:
         for shell in [s2, s3]:
             shell.run(for_servers)
         page.repeat(s1, "cluster status")
-        app1.run(for_clients)
+        app1.run(for_clients.replace(" join ", " join -bind=10.0.0.4 "))
         becomes("the cluster closes", lambda: not re.search("is open|being replaced", s1.run("quorate cluster status")))
         check("the lock is still held", session in app1.run("quorate kv get -detailed leader"))
         check("the service is still in DNS", resolves(s1, "web"))
@@ -66,6 +67,7 @@ def story(page: Page, directory: pathlib.Path) -> None:
         s1.run("quorate cluster remove app1")
         app1.run(re.search("sudo .*", s1.run("quorate cluster token create"))[0])
         becomes("a removed machine joins again with its service", lambda: resolves(app1, "web"))
+        check("and keeps its address", "10.0.0.4" in app1.run("cat /etc/quorate/quorate_cluster.json"))
 
 
 follow("secure-a-running-cluster", story)

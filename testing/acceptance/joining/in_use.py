@@ -124,13 +124,23 @@ def all_servers_make_the_cluster_at_once(world: World) -> None:
         server.set_arguments(["-server", "-init"])
     for server in servers:
         server.start()
-    # One that finds the cluster made says so, and takes a token.
-    until("all have decided", lambda: all(COMMAND.search(it.printed()) or not it.is_running() for it in servers))
-    makers = [server for server in servers if server.is_running()]
+    # One that finds the cluster made says so. It goes on as before, as `cluster init` has it do, and later takes a token.
+    late = []
+
+    def has_decided(server: Node) -> bool:
+        if not server.is_running():
+            assert "start this one as before" in server.log_tail(1)
+            late.append(server)
+            server.set_arguments(["-server", "-insecure"])
+            server.up()
+        return server in late or bool(COMMAND.search(server.printed()))
+
+    until("all have decided", lambda: sum(map(has_decided, servers)) == len(servers))
+    makers = [server for server in servers if server not in late]
     world.token = (makers[0].data / "management-token").read_text().strip()
-    for server in set(servers) - set(makers):
-        server.set_arguments(invited(makers[0], "-server"))
-        server.up()
+    for server in late:
+        until_writable(makers[0])
+        restart(server, invited(makers[0], "-server"))
     for client, maker in zip(clients, [makers[0], makers[-1]], strict=True):
         restart(client, shlex.split(COMMAND.findall(maker.printed())[1]))
     until_closed(makers[0])

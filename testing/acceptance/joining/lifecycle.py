@@ -177,17 +177,27 @@ def a_running_node_keeps_its_name(world: World) -> None:
 
 
 def a_node_that_is_cut_off_keeps_its_name(world: World) -> None:
-    server, _, for_clients = world.init("p1")
-    client = world.add("p2", *for_clients).up()
+    server, _, for_clients = world.init("cut1")
+    client = world.add("cut2", *for_clients).up()
     until_whole([server], [client])
-    twin = world.add("p3")
+    twin = world.add("cut3")
     twin.name = client.name
     twin.set_arguments(for_clients)
-    world.network.set_faults(network.split({"p2"}, {"p1", "p3"}))
+    world.network.set_faults(network.split({"cut2"}, {"cut1", "cut3"}))
     try:
-        until("it seems to have failed", lambda: alive(server) == ["p1"])
-        twin.start()
-        until("the twin is told what to do", lambda: "quorate force-leave p2" in twin.printed())
+        until("it seems to have failed", lambda: alive(server) == ["cut1"])
+        until("the catalog says so", lambda: server.get("/v1/health/state/critical"))
+        # Gossip forgets the failed node then.
+        server.kill()
+        server.up()
+        for arguments in [invited(server, "-server"), for_clients]:
+            if twin.is_running():
+                twin.kill()
+                twin.wipe()
+            told = twin.printed().count("force-leave cut2")
+            twin.set_arguments(arguments)
+            twin.start()
+            until("the twin is told what to do", lambda told=told: twin.printed().count("force-leave cut2") > told)
     finally:
         world.network.heal()
     until("it writes again", lambda: client.request("PUT", "/v1/kv/a", b"1")[0] == 200)
@@ -199,6 +209,23 @@ def a_node_that_is_cut_off_keeps_its_name(world: World) -> None:
     until_whole([server], [client.up()])
 
 
+def a_node_that_cannot_run_does_not_join(world: World) -> None:
+    server, _, for_clients = world.init("busy1")
+    node = world.add("busy2", "-server", "-init", "-bind=10.99.99.99")
+    assert "10.99.99.99" in node.refusal()
+    node.set_arguments(for_clients)
+    with node.socket() as taken:
+        taken.bind(("127.0.0.1", 8500))
+        taken.listen()
+        assert "8500" in node.refusal()
+    subprocess.run(node.host.command("ip", "address", "add", "172.17.0.1/16", "dev", "eth0"), check=True)
+    subprocess.run(node.host.command("ip", "route", "flush", "default"), check=False)
+    assert "choose one with -bind" in node.refusal()
+    assert "busy2" not in server.quorate("cluster", "status")
+    node.set_arguments([*for_clients, f"-bind={node.address}"])
+    until_whole([server], [node.up()])
+
+
 def is_back(client: Node, server: Node) -> None:
     until(f"{client.name} writes", lambda: client.request("PUT", "/v1/kv/a", b"1")[0] == 200)
     until("its service is in DNS", lambda: server.dig("web.service.consul") == client.dig("web.service.consul") == [client.address])
@@ -208,9 +235,9 @@ def clients_follow_servers_that_were_rebuilt_with_the_same_secret(world: World) 
     printed = subprocess.check_output([QUORATE_BIN, "cluster", "secrets"], env=ENVIRONMENT, text=True)
     secrets = dict(line.split("=") for line in printed.splitlines() if not line.startswith("#"))
     world.token = secrets["CONSUL_HTTP_TOKEN"]
-    server = world.add("q1", "-server", '-hcl=init { node = "q1" servers = 1 }')
+    server = world.add("same1", "-server", '-hcl=init { node = "same1" servers = 1 }')
     server.environment["QUORATE_INIT_SECRET"] = secrets["QUORATE_INIT_SECRET"]
-    client = world.add("q2", f"-retry-join={server.address}", f"-join-token={secrets['QUORATE_JOIN_TOKEN']}")
+    client = world.add("same2", f"-retry-join={server.address}", f"-join-token={secrets['QUORATE_JOIN_TOKEN']}")
     until_whole([server.up()], [client.up()])
     client.quorate("services", "register", "-name=web", "-port=1")
     snapshot = str(world.directory / "backup.snap")
@@ -228,12 +255,12 @@ def clients_follow_servers_that_were_rebuilt_with_the_same_secret(world: World) 
     server.wipe()
     server.up()
     until("the client asks for a new token", lambda: "quorate cluster token create" in client.log_tail(3))
-    assert "q2" not in server.quorate("cluster", "status")
+    assert "same2" not in server.quorate("cluster", "status")
 
 
 def a_new_token_brings_a_client_back_with_its_services(world: World) -> None:
-    server, _, for_clients = world.init("b1")
-    client = world.add("b2", *for_clients).up()
+    server, _, for_clients = world.init("back1")
+    client = world.add("back2", *for_clients).up()
     until_whole([server], [client])
     client.quorate("services", "register", "-name=web", "-port=1")
 
@@ -246,7 +273,7 @@ def a_new_token_brings_a_client_back_with_its_services(world: World) -> None:
         server.quorate("snapshot", "restore", snapshot)
 
     for lose_it in [
-        lambda: server.quorate("cluster", "remove", "b2"),
+        lambda: server.quorate("cluster", "remove", "back2"),
         lambda: [server.quorate("cluster", "rotate") for _ in range(9)],
         rebuild,
     ]:
@@ -258,7 +285,7 @@ def a_new_token_brings_a_client_back_with_its_services(world: World) -> None:
 
 
 def an_application_cannot_prevent_maintenance(world: World) -> None:
-    server, _, _ = world.init("m1")
+    server, _, _ = world.init("maint1")
     server.quorate("services", "register", "-name=db", "-port=1")
     token = server.quorate("cluster", "app-token", "web")
     for check_id, target in [("_service_maintenance:db", ["-service=db"]), ("_node_maintenance", [])]:
@@ -346,6 +373,7 @@ STORIES = [
     a_full_disk_cuts_no_node_off,
     a_running_node_keeps_its_name,
     a_node_that_is_cut_off_keeps_its_name,
+    a_node_that_cannot_run_does_not_join,
     clients_follow_servers_that_were_rebuilt_with_the_same_secret,
     a_new_token_brings_a_client_back_with_its_services,
     an_application_cannot_prevent_maintenance,

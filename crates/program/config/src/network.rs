@@ -177,11 +177,17 @@ pub(super) fn advertised(bind: IpAddr, machine: &Machine) -> (IpAddr, Option<Str
     }
 }
 
-/// The machine's private address of the same family as `bind`, unless it has several.
 fn only_private_address(bind: IpAddr, machine: &Machine) -> Option<IpAddr> {
-    let mut private = parse_ips(&template::expand("{{ GetPrivateIPs }}", &machine.interfaces).ok()?).ok()?;
-    private.retain(|address| address.is_ipv4() == bind.is_ipv4());
+    let mut private = private_addresses(bind, machine);
     private.pop().filter(|_| private.is_empty())
+}
+
+/// The machine's private addresses of the same family as `bind`.
+pub(super) fn private_addresses(bind: IpAddr, machine: &Machine) -> Vec<IpAddr> {
+    let expanded = template::expand("{{ GetPrivateIPs }}", &machine.interfaces).unwrap_or_default();
+    let mut private = parse_ips(&expanded).unwrap_or_default();
+    private.retain(|address| address.is_ipv4() == bind.is_ipv4());
+    private
 }
 
 fn no_way_out() -> String {

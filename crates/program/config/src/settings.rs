@@ -335,6 +335,13 @@ impl Resolver<'_> {
         let bind = self.ip("bind_addr").unwrap_or(default_bind.into());
         let advertise = self.ip("advertise_addr").unwrap_or_else(|| {
             let (address, warning) = network::advertised(bind, machine);
+            let choices = if warning.is_some() { network::private_addresses(bind, machine) } else { Vec::new() };
+            if choices.len() > 1 && self.is_joined {
+                self.report(
+                    "bind_addr",
+                    format_args!("this machine has the addresses {choices:?}; choose one with -bind"),
+                );
+            }
             warning.into_iter().for_each(|warning| self.add_warning(Finding::new(warning)));
             address
         });

@@ -14,9 +14,9 @@ use quorate_node::{Enrolment, Entry, Handle, InUse, Init, Joiner, Membership};
 use tracing::warn;
 
 use super::data_directory::{gossip_directory, has_log};
-use super::gossip_key;
 use super::identity::Identity;
 use super::recovery::Recovery;
+use super::{gossip_key, listening};
 use crate::logging::Log;
 
 /// What the node has from its cluster, if that is joined with tokens. Call this after it has enrolled.
@@ -92,6 +92,23 @@ pub(super) fn check_data(settings: &Settings) -> anyhow::Result<()> {
         Some(Entry::Join(_)) if has_others => Ok(()),
         Some(_) => anyhow::bail!("{directory} has the data of a different cluster; to join this one, move it aside"),
     }
+}
+
+/// Tries the ports of a node that has yet to join. Joining can't be undone, and comes before the ports are opened.
+pub(super) fn check_ports(settings: &Settings) -> anyhow::Result<()> {
+    if unjoined(settings)?.is_none() {
+        return Ok(());
+    }
+    let addresses = &settings.addresses;
+    listening::bind("HTTP", &addresses.http)?;
+    listening::bind("HTTPS", &settings.http.https)?;
+    listening::listen_dns(settings)?;
+    listening::bind("gossip", &[addresses.gossip])?;
+    UdpSocket::bind(addresses.gossip).with_context(|| format!("gossip address {}", addresses.gossip))?;
+    if settings.cluster.is_server {
+        listening::bind("server", &[addresses.nodes])?;
+    }
+    Ok(())
 }
 
 /// The way in and the data directory of a node that has yet to join or to make its cluster.

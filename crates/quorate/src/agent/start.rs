@@ -116,6 +116,7 @@ struct Base {
 /// Starts all parts of the agent. If it is dropped halfway, nothing was acknowledged yet.
 pub(super) async fn start(configuration: Configuration, program: local::Program) -> anyhow::Result<Running> {
     preflight::check(&configuration.settings, Purpose::Start)?;
+    joining::check_ports(&configuration.settings)?;
     let adopted = consul::take_over(&configuration.settings, &Host::real())?;
     let (configuration, node_tls, enrolled) = prepare(configuration).await?;
     let settings = &configuration.settings;

@@ -2,6 +2,7 @@
 
 mod app_token;
 mod machine;
+mod probes;
 mod tokens;
 
 use std::ffi::OsString;

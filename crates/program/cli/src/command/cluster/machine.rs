@@ -1,31 +1,31 @@
 //! `cluster init` and `cluster join`: set up the agent that systemd runs on this machine.
 //!
 //! They add one file to its configuration. It has a secret only until the agent has started. What can be checked is
-//! checked before the agent is stopped, and after a failure or Ctrl-C the machine is as it was.
+//! checked before the agent is stopped, and after a failure or Ctrl-C the machine is as it was. Only the
+//! cluster's keys can't be taken back: an agent that has got them keeps the file that goes with them.
 
 use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use quorate_api::client::{Client, ClientSettings, Query};
+use quorate_api::client::{Client, Query};
 use quorate_base::Host;
 use quorate_ca::{InitSecret, Invitation, TokenKind};
 use quorate_config::network::Machine;
 use quorate_config::settings::{Mode, remembers_members};
 use quorate_config::{Purpose, Settings, Sources, input, introduced};
-use quorate_node::{Entry, Membership, NotPinned, PinnedServer};
-use quorate_peer::{Tls, TlsSettings};
+use quorate_node::Membership;
 use quorate_scripts::child::Shutdown;
 use serde_json::{Value, json};
 use tokio::process::Command;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::signal::unix::{SignalKind, signal};
 
+use super::probes::{check_address, check_servers, client, has_leader, until_back};
 use super::tokens::New;
 use super::{has_open_policy, overview, while_open};
 use crate::agent::Agent;
 use crate::command::connect::{MANAGEMENT_TOKEN_FILE, get};
-use crate::command::output::{Failure, note, print, print_block};
+use crate::command::output::{Failure, print, print_block};
 use crate::command::systemd::{output, systemctl};
 use crate::flags::{ClusterInitFlags, ClusterJoinFlags, MachineFlags};
 
@@ -34,11 +34,6 @@ const FILE: &str = "quorate_cluster.json";
 
 /// How many servers a new datacenter gets a token for, with the first.
 const SERVERS_USUAL: u64 = 3;
-/// How long a client agent may take to get back in. Gossip may first have to notice that its last run has ended.
-const JOIN_AGAIN_TIMEOUT: Duration = Duration::from_mins(1);
-/// Longer than an election.
-const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 pub(super) async fn init(flags: &ClusterInitFlags, agent: &dyn Agent) -> Result<(), Failure> {
     if flags.servers == 0 {
@@ -106,6 +101,7 @@ async fn set_up(
         let remedy = "install the package, or run quorate agent with -init or -join-token";
         return Err(Failure::new(format!("There is no systemd unit {unit:?}; {remedy}")));
     }
+    let was_active = state.contains("ActiveState=active");
     let file = config_dir.join(FILE);
     let failed =
         || Failure::of(if file.exists() { "Error replacing the cluster's file" } else { "Error writing a file" });
@@ -114,8 +110,12 @@ async fn set_up(
     if let Some(settings) = joined
         && (settings.cluster.is_server || has_leader(settings).await)
     {
-        return Err(Failure::new("This machine belongs to a cluster already; quorate cluster status shows it"));
+        return Err(Failure::new(match was_active {
+            true => "This machine belongs to a cluster already; quorate cluster status shows it".to_owned(),
+            false => format!("This machine belongs to a cluster already; `systemctl start {unit}` starts its agent"),
+        }));
     }
+    let had_keys = before.as_ref().is_some_and(has_keys);
     let joins_again = joined.is_some();
     let member = before.filter(is_member);
     if member.as_ref().is_some_and(|before| !before.cluster.is_server) && lasting["server"] == true {
@@ -128,17 +128,24 @@ async fn set_up(
         value.iter().for_each(|value| lasting[key] = value.as_str().into());
     }
     server_port.iter().for_each(|port| lasting["ports"] = json!({"server": port}));
-    let mut first = lasting.clone();
-    secrets.as_object().into_iter().flatten().for_each(|(key, secret)| first[key] = secret.clone());
     let replaced = std::fs::read(&file).ok().map(|bytes| quorate_json::from_slice::<Value>(&bytes));
     let replaced = replaced.transpose().map_err(Failure::of("Error reading the cluster's file"))?;
-    let was_active = state.contains("ActiveState=active");
-    let mut shutdown = Shutdown::listen().map_err(Failure::of("Error listening to signals"))?;
+    // The printed command doesn't repeat the flags with which this machine has joined, such as its name.
+    for (key, value) in replaced.iter().filter(|_| joins_again).filter_map(Value::as_object).flatten() {
+        if lasting.get(key).is_none() && secrets.get(key).is_none() {
+            lasting[key] = value.clone();
+        }
+    }
+    let mut first = lasting.clone();
+    secrets.as_object().into_iter().flatten().for_each(|(key, secret)| first[key] = secret.clone());
+    let signals = Shutdown::listen().and_then(|shutdown| Ok((shutdown, signal(SignalKind::hangup())?)));
+    let (mut shutdown, mut hangup) = signals.map_err(Failure::of("Error listening to signals"))?;
     write(&file, &first).map_err(failed())?;
     let mut has_stopped = false;
     let setting_up = async {
         let settings = read(config_dir).and_then(|settings| agent.validate(&settings).map(|_| settings));
         let settings = settings.map_err(|error| error.to_string())?;
+        check_address(&settings)?;
         check_servers(&settings, was_active).await?;
         has_stopped = true;
         // A client agent that is stopped leaves the cluster, and its sessions end. It may not be running.
@@ -153,67 +160,31 @@ async fn set_up(
     };
     let started = tokio::select! {
         started = setting_up => started,
-        () = shutdown.requested() => Err("Interrupted; the machine is set up as it was before".to_owned()),
+        () = shutdown.requested() => Err("Interrupted".to_owned()),
+        _ = hangup.recv() => Err("Interrupted".to_owned()),
     };
-    match started {
-        Ok(settings) => write(&file, &lasting).map(|()| settings).map_err(failed()),
-        Err(problem) => {
-            replaced.map_or_else(|| std::fs::remove_file(&file), |old| write(&file, &old)).map_err(failed())?;
-            if has_stopped {
-                let words: &[&str] = if was_active { &["restart", "--no-block"] } else { &["stop"] };
-                systemctl(words, unit).await.map_err(Failure::new)?;
-            }
-            Err(Failure::new(problem).multiline())
-        }
-    }
-}
-
-/// Finds out whether the token fits the servers, while the agent still runs as before. An agent that doesn't run loses
-/// nothing by waiting for servers that have yet to start.
-async fn check_servers(settings: &Settings, is_running: bool) -> Result<(), String> {
-    let Some((enrolment, joiner)) = settings.certificates.enrolment.as_ref().zip(settings.certificates.joiner()) else {
-        return Ok(());
+    let mut problem = match started {
+        Ok(settings) => return write(&file, &lasting).map(|()| settings).map_err(failed()),
+        Err(problem) => problem,
     };
-    let Some(Entry::Join(token)) = joiner.entry() else { return Ok(()) };
-    let host = Host::real();
-    let tls = Tls::new(&host, TlsSettings::default()).map_err(|error| error.to_string())?;
-    let mut problems = Vec::new();
-    for address in &enrolment.servers {
-        let server = PinnedServer::at(&host, &tls, address, token, &joiner.issuing().domain).await;
-        match server.and_then(|server| server.of_datacenter(&settings.datacenter)) {
-            Ok(_) => return Ok(()),
-            Err(problem) => problems.push(problem),
-        }
+    if has_stopped {
+        systemctl(&["stop"], unit).await.map_err(Failure::new)?;
     }
-    if problems.is_empty() {
-        return Ok(());
+    let has_new_keys = !had_keys && read(config_dir).is_ok_and(|settings| has_keys(&settings));
+    if has_new_keys {
+        write(&file, &lasting).map_err(failed())?;
+        systemctl(&["enable", "--quiet"], unit).await.map_err(Failure::new)?;
+        problem += &format!(
+            "\nThis machine has its cluster's keys, and keeps {}. `systemctl start {unit}` goes on",
+            file.display()
+        );
+    } else {
+        replaced.map_or_else(|| std::fs::remove_file(&file), |old| write(&file, &old)).map_err(failed())?;
     }
-    let reasons = Vec::from_iter(problems.iter().map(ToString::to_string)).join("; ");
-    if is_running || problems.iter().any(|problem| !matches!(problem, NotPinned::Unreachable(_))) {
-        return Err(format!("Nothing was changed: {reasons}"));
+    if has_stopped && was_active {
+        systemctl(&["start", "--no-block"], unit).await.map_err(Failure::new)?;
     }
-    note(format!("Waiting for a server: {reasons}"));
-    Ok(())
-}
-
-/// A client agent that has joined before starts without its servers, and uses its token later.
-async fn until_back(settings: &Settings, unit: &str) -> Result<(), String> {
-    let deadline = Instant::now() + JOIN_AGAIN_TIMEOUT;
-    while !has_leader(settings).await {
-        if Instant::now() > deadline {
-            return Err(format!("The agent has not got back into the cluster. `journalctl -u {unit}` says why"));
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    Ok(())
-}
-
-/// Whether the agent runs, and the servers answer it.
-async fn has_leader(settings: &Settings) -> bool {
-    let Ok(client) = client(settings, String::new()) else { return false };
-    let query = Query::default();
-    let leader = timeout(LEADER_TIMEOUT, get::<String>(&client, "/v1/status/leader", &[], &query, "")).await;
-    matches!(leader, Ok(Ok(leader)) if !leader.is_empty())
+    Err(Failure::new(problem).multiline())
 }
 
 fn read(directory: &Path) -> Result<Settings, quorate_config::ConfigError> {
@@ -244,6 +215,10 @@ fn keep_working(before: &Settings, lasting: &mut Value) {
 
 fn membership(settings: &Settings) -> Option<Membership> {
     Membership::load(&*Host::real().disk, &introduced::files(&data_directory(settings))).ok()?
+}
+
+fn has_keys(settings: &Settings) -> bool {
+    membership(settings).is_some_and(|it| it.has_joined())
 }
 
 /// Writes a file that only root and the group of its directory can read.
@@ -280,9 +255,4 @@ async fn start(unit: &str) -> Result<(), String> {
 /// A client of the new agent, with the management token.
 fn manager(settings: &Settings, token_file: &Path) -> anyhow::Result<Client> {
     client(settings, input::trim(&input::read(token_file)?).to_owned())
-}
-
-fn client(settings: &Settings, token: String) -> anyhow::Result<Client> {
-    let address = settings.addresses.http.first().ok_or_else(|| anyhow::anyhow!("the agent has no HTTP port"))?;
-    Ok(Client::with_settings(address.to_string().parse()?, ClientSettings { token, ..ClientSettings::default() }))
 }

@@ -164,8 +164,7 @@ impl Ca {
                 "{name:?} is the name of a server; choose a different one with -node"
             )));
         }
-        let member = self.pool()?.member(name);
-        let seems_alive = member.as_ref().is_some_and(|member| !member.is_gone());
+        let seems_alive = self.pool()?.member(name).is_some_and(|member| !member.is_gone());
         let answers =
             seems_alive && matches!(timeout(PING_TIMEOUT, self.pool()?.ping_by_stream(name)).await, Ok(Ok(())));
         let mut rivals = self.rivals.lock().or_abort();
@@ -184,16 +183,23 @@ impl Ca {
             )));
         }
         // Silence proves nothing, but two machines don't have one address. A server's token was made for this machine.
-        let may_be_cut_off = member.map(|it| Member::from(&it)).is_some_and(|it| {
-            it.presence != Presence::Left && from.map(|ip| ip.to_canonical()) != Some(it.address.ip().to_canonical())
-        });
-        if may_be_cut_off && !is_server {
+        if !old.is_server && self.last_address(name).is_some_and(|last| Some(last) != from.map(|ip| ip.to_canonical()))
+        {
             return Err(Refusal::Conflict(format!(
                 "the node {name:?} has a different address, and may only be cut off; if it is gone for good, run \
-                 `quorate force-leave {name}`, or else choose a different name with -node"
+                 `quorate force-leave {name}` or `quorate cluster remove {name}`; or choose a different name with -node"
             )));
         }
         Ok(())
+    }
+
+    /// Where a node was, unless it has left. Gossip forgets failed members when this server restarts; the catalog doesn't.
+    fn last_address(&self, name: &str) -> Option<IpAddr> {
+        let address = match self.gossip.as_ref()?.member(name).map(|it| Member::from(&it)) {
+            Some(member) => (member.presence != Presence::Left).then(|| member.address.ip())?,
+            None => self.store.published().node(name)?.address.parse().ok()?,
+        };
+        Some(address.to_canonical())
     }
 
     /// Creates the token with which a node syncs its entries and answers DNS, unless it has one.

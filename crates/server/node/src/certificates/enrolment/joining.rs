@@ -37,6 +37,9 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A node that has seen no other server for this long may have missed a gossip key.
 const ALONE_TIMEOUT: Duration = Duration::from_secs(2);
 
+const BEGUN_ELSEWHERE: &str = "a different server has made the cluster already; use a join token instead of -init. If that \
+                               server has printed none yet, it waits for a majority; start this one as before";
+
 /// How a node gets into its cluster the first time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Entry {
@@ -182,7 +185,8 @@ impl Enrolment {
         let anybody = Caller::anonymous();
         match &joiner.entry {
             Some(Entry::Init(init)) if self.is_first(init).await => self.prepare_founding(joiner, init).await,
-            Some(Entry::Init(init)) if init.secret.is_none() || self.in_use.is_some() => {
+            Some(Entry::Init(_)) if self.in_use.is_some() => Err(BEGUN_ELSEWHERE.into()),
+            Some(Entry::Init(init)) if init.secret.is_none() => {
                 Err("a different server has made the cluster already; use a join token instead of -init".into())
             }
             Some(_) if joiner.is_server && self.in_use.is_none() => tokio::select! {

@@ -32,6 +32,8 @@ const RECONCILE_INTERVAL: Duration = Duration::from_secs(60);
 const COLLECT: Duration = Duration::from_millis(50);
 /// How often to look again at a member whose id belongs to a different one. A renamed agent renames its node itself.
 const WAITING_RETRY: Duration = Duration::from_millis(500);
+/// How long gossip remembers a failed member by default.
+const FAILED_KEPT_FOR: Duration = Duration::from_hours(72);
 /// How many corrections are proposed concurrently. They share the log's syncs.
 const TOGETHER_MAX: usize = 64;
 
@@ -103,10 +105,15 @@ async fn follow(
     let state = leader.store.snapshot();
     let own = leader.state.registration().node.name.clone();
     let pool = leader.gossip.as_ref().cloned();
+    let may_have_forgotten = pool.as_ref().is_some_and(|pool| pool.now() < FAILED_KEPT_FOR);
     // With ten thousand members this takes too long for the runtime's thread.
     let compare = move || {
         let waiting = rivals_for_ids(&state, &changed, |name| Some(Member::from(&pool.as_ref()?.member(name)?)));
-        (corrections(&state, &changed, &waiting, &own, strangers_go), waiting)
+        let mut corrections = corrections(&state, &changed, &waiting, &own, strangers_go);
+        let is_in_pool = |name: &str| changed.iter().any(|member| member.name.eq_ignore_ascii_case(name));
+        corrections
+            .retain(|it| !(may_have_forgotten && is_joined_and_failed(&state, &it.node) && !is_in_pool(&it.node)));
+        (corrections, waiting)
     };
     let Some((corrections, waiting)) = leader.local.host.offload(compare).await else { return };
     // So that they are looked at again.
@@ -130,6 +137,12 @@ async fn follow(
         info!(node, "{what}");
     });
     proposed.await;
+}
+
+/// Such a node may only be cut off. Its entry keeps its name from a newcomer, also after this server has restarted.
+fn is_joined_and_failed(state: &State, name: &str) -> bool {
+    state.roster().is_some_and(|roster| roster.node(name).is_some())
+        && state.check(name, MEMBERSHIP_CHECK).is_some_and(|check| check.status == CheckStatus::Critical)
 }
 
 /// An agent whose calls are refused can't update its checks, so its services must not look healthy.
