@@ -337,12 +337,14 @@ def machines_start_unattended_in_any_order(world: World) -> None:
 def a_lone_server_becomes_the_first_with_its_data(world: World) -> None:
     server = world.add("l1", "-server", "-bootstrap-expect=1").up()
     server.quorate("kv", "put", "kept", "yes")
+    same(server.request("POST", "/v1/query", {"Name": "q", "Token": "ignored", "Service": {"Service": "consul"}})[0], 200)
     server.stop()
     server.set_arguments(["-server", "-bootstrap-expect=1", "-init"])
     world.token = (server.up().data / "management-token").read_text().strip()
     client = world.add("l2", *invited(server)).up()
     same(client.quorate("kv", "get", "kept"), "yes")
     same(client.request("GET", "/v1/kv/kept", token="")[0], 403)
+    until("the query answers", lambda: client.dig("q.query.consul") == [server.address])
 
 
 def a_restore_locks_nobody_out_and_lets_nobody_in(world: World) -> None:

@@ -40,6 +40,9 @@ impl Ca {
                 activated => activated?,
             };
         }
+        if made.is_none() && (founding.admits_anonymous || state.bootstrapped().is_none()) {
+            self.clear_query_tokens(leader).await?;
+        }
         change(leader, RosterOperation::Join(founding.node.clone())).await?;
         for token in &founding.tokens {
             change(leader, RosterOperation::AddToken(token.clone(), 0)).await?;
@@ -54,7 +57,6 @@ impl Ca {
         }
         if founding.admits_anonymous && made.is_none() {
             self.admit_anonymous(leader).await?;
-            self.clear_query_tokens(leader).await?;
         }
         let ca = match made {
             Some(made) => made.succeeded_by(&founding.ca, &self.local.host).map_err(not_made)?,
