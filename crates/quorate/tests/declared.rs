@@ -20,10 +20,12 @@ struct Probe {
     beside: &'static str,
     /// A read that shows what a write has done.
     then: &'static str,
+    /// The answer's order is random, so only its characters are compared.
+    is_shuffled: bool,
 }
 
 const fn probe(route: &'static str, parameter: &'static str) -> Probe {
-    Probe { route, parameter, beside: "", then: "" }
+    Probe { route, parameter, beside: "", then: "", is_shuffled: false }
 }
 
 impl Probe {
@@ -33,6 +35,10 @@ impl Probe {
 
     const fn then(self, then: &'static str) -> Self {
         Self { then, ..self }
+    }
+
+    const fn shuffled(self) -> Self {
+        Self { is_shuffled: true, ..self }
     }
 }
 
@@ -45,8 +51,7 @@ const PROBES: &[Probe] = &[
     probe("PUT kv/", "release=nobody"),
     probe("DELETE kv/", "recurse").beside("dry-run"),
     probe("DELETE kv/", "cas=x"),
-    // Without `near`, the instances come in a random order.
-    probe("GET query/", "connect").beside("near=far"),
+    probe("GET query/", "connect").shuffled(),
     probe("PUT config", "cas=x"),
     probe("PUT grid/", "dc=nowhere").beside("dry-run"),
     probe("PUT operator/datacenters/accept", "config-entries").beside("acls"),
@@ -156,6 +161,11 @@ impl Request<'_> {
             changed.push(probe.map_or(name, |probe| probe.parameter).to_owned());
         }
         let observe = |query: &[String]| match probe.map_or("", |probe| probe.then) {
+            "" if probe.is_some_and(|probe| probe.is_shuffled) => {
+                let mut characters = Vec::from_iter(self.send(query).chars());
+                characters.sort_unstable();
+                String::from_iter(characters)
+            }
             "" => self.send(query),
             read => {
                 self.send(query) + &manage(&self.filled.agent, "GET", &format!("/v1/{read}"), Value::Null).to_string()
