@@ -188,6 +188,7 @@ impl Tokens {
 }
 
 /// Reads the secrets of the file in a directory, which may be Consul's.
+#[cfg(feature = "consul")]
 pub(super) fn read(host: &Host, directory: &Path) -> anyhow::Result<StoredTokens> {
     let mut tokens = read_entries(host, directory)?;
     tokens.retain(|key, _| !key.ends_with(DIGEST_SUFFIX));
