@@ -118,7 +118,7 @@ fn unjoined(settings: &Settings) -> anyhow::Result<Option<(&Joiner, &Path)>> {
     };
     let files = quorate_config::introduced::files(directory);
     let kept = Membership::load(&*Host::real().disk, &files).with_context(|| files.0.display().to_string())?;
-    let has_joined = kept.is_some_and(|kept| kept.has_joined() && !(kept.is_founding() && kept.is_open()));
+    let has_joined = kept.is_some_and(|kept| kept.has_joined() && !(kept.is_bootstrapping() && kept.is_open()));
     Ok((!has_joined).then_some((joiner, directory)))
 }
 
@@ -143,7 +143,7 @@ pub(super) fn in_use(settings: &Settings) -> anyhow::Result<Option<InUse>> {
 }
 
 /// On the first server, makes the cluster. It is then ready for others to join.
-pub(super) async fn found(
+pub(super) async fn bootstrap(
     settings: &Settings,
     enrolment: &Enrolment,
     node: &Handle,
@@ -151,7 +151,7 @@ pub(super) async fn found(
     log: &Log,
 ) -> anyhow::Result<()> {
     let admits_anonymous = enrolment.admits_anonymous();
-    let Some(secret) = enrolment.found(node.identities()).await.map_err(anyhow::Error::msg)? else { return Ok(()) };
+    let Some(secret) = enrolment.bootstrap(node.identities()).await.map_err(anyhow::Error::msg)? else { return Ok(()) };
     let file = directory.join(MANAGEMENT_TOKEN_FILE);
     let text = secret.management_token().exposed + "\n";
     text_file::replace(&*node.host().disk, directory, MANAGEMENT_TOKEN_FILE, &text)
@@ -163,7 +163,7 @@ pub(super) async fn found(
             log.print(&format!("{}\n\n", quorate_cli::while_open(admits_anonymous)));
         }
     }
-    enrolment.founded().await.map_err(anyhow::Error::msg)
+    enrolment.finish_bootstrap().await.map_err(anyhow::Error::msg)
 }
 
 fn instructions(settings: &Settings, init: &Init, servers: u32, secret: &InitSecret, token_file: &Path) -> String {

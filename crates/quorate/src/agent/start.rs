@@ -127,7 +127,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
 
     let (node, cluster, consul) = start_node(settings, &base, &ports, node_tls.clone(), enrolled.as_ref()).await?;
     if let Some(enrolled) = &enrolled {
-        joining::found(settings, &enrolled.enrolment, &node, directory, &log).await?;
+        joining::bootstrap(settings, &enrolled.enrolment, &node, directory, &log).await?;
     }
     host.spawn(config_entries::bootstrap(node.clone(), settings.entries.bootstrap.clone()));
     register_metrics(metrics, &node, tls.clone(), &log);
@@ -308,7 +308,7 @@ async fn prepare(
     let enrolled = certificates::enrol(settings, &calling_host(settings, &host), &directory, tls.clone()).await?;
     let is_introduced = enrolled.as_ref().is_some_and(Enrolled::is_introduced);
     let mut configuration = if is_introduced { reload::read().map_err(anyhow::Error::msg)? } else { configuration };
-    if joining::membership(&configuration.settings).is_some_and(|it| it.is_founding() && !it.is_open()) {
+    if joining::membership(&configuration.settings).is_some_and(|it| it.is_bootstrapping() && !it.is_open()) {
         configuration.settings.cluster.servers_expected = 1;
     }
     Ok((configuration, tls, enrolled))

@@ -50,8 +50,8 @@ pub mod validate;
 
 pub use caller::Caller;
 pub use certificates::{
-    Applicant, Application, CertificateNames, ClusterAccess, ClusterOverview, DatacenterApplication, DatacenterReport,
-    Founding, Grant, LocalKey, NewJoinToken,
+    Applicant, Application, CertificateNames, ClusterAccess, ClusterBootstrap, ClusterOverview, DatacenterApplication,
+    DatacenterReport, Grant, LocalKey, NewJoinToken,
 };
 pub use config::{Configured, Revert, Site};
 pub use doctor::DoctorReply;

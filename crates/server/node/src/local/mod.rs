@@ -44,9 +44,9 @@ pub(crate) struct Local {
 
 /// A node that has its cluster's keys.
 pub(crate) trait Keyholder: Send + Sync {
-    /// Gives them to a server that lacks them, if that has joined or `is_invited`. Without them, it can't help to elect a
-    /// leader.
-    fn pass_keys_on(&self, host: &Host, asked: (&Applicant, &Application), is_invited: bool) -> Option<Grant>;
+    /// Gives them to a server that lacks them, and so can't help to elect a leader. It must have joined, or be needed
+    /// for a quorum and have a join token.
+    fn pass_keys_on(&self, host: &Host, asked: (&Applicant, &Application), is_needed: bool) -> Option<Grant>;
 
     /// Whether nodes that have not joined still get in.
     fn is_open(&self) -> bool;

@@ -155,7 +155,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         gossip: gossip.clone(),
         wan: config.wan.clone(),
         issuing: config.issuing,
-        rivals: std::sync::Mutex::default(),
+        name_conflicts: std::sync::Mutex::default(),
     });
     let tombstone_ttl = Duration::from_millis(config.tombstone_ttl_ms);
     let leader =

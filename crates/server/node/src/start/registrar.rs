@@ -62,8 +62,8 @@ impl Registrar for Issuer {
 /// Answers a node or a datacenter that joins with a token, or has done so.
 async fn join(node: &Arc<Node>, request: Request) -> Result<Reply, Refusal> {
     if let (Body::Ca(CaRequest::Enrol(applicant, application)), Some(joiner)) = (&request.body, node.local.joiner.get())
-        && let is_invited = node.ca.is_needed_for_quorum(applicant, application)
-        && let Some(grant) = joiner.pass_keys_on(&node.local.host, (applicant, application), is_invited)
+        && let is_needed = node.ca.is_needed_for_quorum(applicant, application)
+        && let Some(grant) = joiner.pass_keys_on(&node.local.host, (applicant, application), is_needed)
     {
         return Ok(Reply::Grant(grant.into()));
     }

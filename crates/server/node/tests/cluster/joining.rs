@@ -283,11 +283,11 @@ async fn run(host: Host, number: u8, plan: Plan, started: watch::Sender<Option<H
         fallback: None,
         credential: Credential::Joining(joiner.clone()),
         files: files(),
-        in_use,
+        in_use: in_use.map(|in_use| InUse { id: cluster.cluster, ..in_use }),
     };
     let due = enrolment.begin(&Caller::anonymous()).await.expect("it is admitted");
     let membership = joiner.membership();
-    cluster.expected = (membership.is_founding() && !membership.is_open()).into();
+    cluster.expected = (membership.is_bootstrapping() && !membership.is_open()).into();
     cluster.gossip.managed_keys = Some(membership.keyring());
     cluster.wan = Some(WanConfig {
         gossip: quorate_gossip::Settings { bind: (ip(number), 8302).into(), ..cluster.gossip.clone() },
@@ -304,8 +304,8 @@ async fn run(host: Host, number: u8, plan: Plan, started: watch::Sender<Option<H
         ..config
     };
     let (node, _cluster) = start_cluster(config, cluster, Vec::new(), &host).await.expect("it starts");
-    enrolment.found(node.identities()).await.expect("it makes the cluster");
-    enrolment.founded().await.expect("the disk works");
+    enrolment.bootstrap(node.identities()).await.expect("it makes the cluster");
+    enrolment.finish_bootstrap().await.expect("the disk works");
     started.send_replace(Some(node.clone()));
     enrolment.keep(node.identities().clone(), due, |_| {}).await;
 }
@@ -372,6 +372,19 @@ fn a_cluster_in_use_is_secured_under_faults() {
         let cluster = ClusterConfig { join: vec![format!("{}:8301", ip(1))], ..world::cluster(&host, 9) };
         assert!(start_cluster(world::config(9, Registry::default()), cluster, Vec::new(), &host).await.is_err());
     });
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_has_restarted_lends_its_keys_for_a_quorum() {
+    let mut site = Site::new(1);
+    site.start_open().await;
+    site.secure(1);
+    site.until("the cluster is made", async |site| site.ask(1, calls::cluster_overview()).await.is_some()).await;
+    // It has no state until there is a leader, and the others don't vote until they have keys.
+    site.kill(1);
+    [2, 3, 4, 5].into_iter().for_each(|number| site.secure(number));
+    site.start(1);
+    site.settle().await;
 }
 
 #[tokio::test(start_paused = true)]

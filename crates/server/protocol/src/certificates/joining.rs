@@ -67,7 +67,7 @@ pub struct ClusterAccess {
 
 /// What the first server has made before there was a log to put it in.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Founding {
+pub struct ClusterBootstrap {
     /// The CA, with the gossip key.
     pub ca: BuiltInCa,
     /// That server.

@@ -8,7 +8,8 @@ use std::net::IpAddr;
 use quorate_state::{Root, Secret};
 
 pub use self::joining::{
-    Application, ClusterAccess, ClusterOverview, DatacenterApplication, DatacenterReport, Founding, NewJoinToken,
+    Application, ClusterAccess, ClusterBootstrap, ClusterOverview, DatacenterApplication, DatacenterReport,
+    NewJoinToken,
 };
 
 /// Who wants a certificate.

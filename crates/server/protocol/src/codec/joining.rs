@@ -7,7 +7,8 @@ use quorate_state::{
 
 use super::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
 use crate::certificates::{
-    Application, ClusterAccess, ClusterOverview, DatacenterApplication, DatacenterReport, Founding, NewJoinToken,
+    Application, ClusterAccess, ClusterBootstrap, ClusterOverview, DatacenterApplication, DatacenterReport,
+    NewJoinToken,
 };
 
 wire_struct!(ClusterKeys { chain, gossip, rotation, removals });
@@ -43,7 +44,7 @@ wire_struct!(ClusterAccess {
     is_open since 20 else false,
     federation since 20 else None,
 });
-wire_struct!(Founding {
+wire_struct!(ClusterBootstrap {
     ca, node, tokens, management_token,
     federation since 20 else None,
     admits_anonymous since 20 else false,

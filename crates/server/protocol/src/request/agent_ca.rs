@@ -8,7 +8,8 @@ use uuid::Uuid;
 use super::Reply;
 use super::table::requests;
 use crate::certificates::{
-    Applicant, Application, ClusterOverview, DatacenterApplication, DatacenterReport, Founding, Grant, NewJoinToken,
+    Applicant, Application, ClusterBootstrap, ClusterOverview, DatacenterApplication, DatacenterReport, Grant,
+    NewJoinToken,
 };
 
 requests! {
@@ -46,9 +47,9 @@ requests! {
             rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
         }
         /// Makes this a cluster that nodes join with tokens, unless it is one.
-        Found(founding: Box<Founding>) => {
+        Bootstrap(bootstrap: Box<ClusterBootstrap>) => {
             tag: 6 since 19,
-            call: found_cluster -> () = Reply::Done => (),
+            call: bootstrap_cluster -> () = Reply::Done => (),
             rules: Rules::new(Idempotent, Unlimited, Data, OnlyServers, Need::Nothing),
         }
         /// Makes a join token. A server can read all secrets, and any node's token can read the catalog.

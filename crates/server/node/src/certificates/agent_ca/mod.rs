@@ -1,11 +1,11 @@
 //! The built-in CA, which issues certificates to client agents. If nodes join with tokens, it also decides who belongs to
-//! the cluster (`founding`, `roster`) and to the federation (`datacenters`), and replaces the cluster's keys (`rotation`).
+//! the cluster (`bootstrap`, `roster`) and to the federation (`datacenters`), and replaces the cluster's keys (`rotation`).
 //!
 //! The leader signs (`signing`), and agents ask ([`crate::certificates::enrolment`]).
 //! [`quorate_ca::agents`] makes keys and certificates, and reads them.
 
+mod bootstrap;
 pub(crate) mod datacenters;
-mod founding;
 mod inherited;
 mod membership;
 mod roster;
@@ -42,7 +42,7 @@ pub(crate) struct Ca {
     /// `None` if this node issues no certificates.
     pub(crate) issuing: Option<Issuing>,
     /// The ids of the last nodes that asked for the name of a running one, each with the id of that one.
-    pub(crate) rivals: Mutex<VecDeque<(Uuid, Uuid)>>,
+    pub(crate) name_conflicts: Mutex<VecDeque<(Uuid, Uuid)>>,
 }
 
 /// How a server issues certificates to client agents.

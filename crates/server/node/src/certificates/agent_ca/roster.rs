@@ -31,7 +31,7 @@ use crate::server::Leading;
 
 /// How long a node may take to show that it still runs.
 const PING_TIMEOUT: Duration = Duration::from_secs(1);
-const RIVALS_MAX: usize = 256;
+const NAME_CONFLICTS_MAX: usize = 256;
 
 const NOT_FOR_JOINING: &str = "this cluster was not made with -init, so nodes don't join it with tokens";
 
@@ -122,19 +122,14 @@ impl Ca {
         self.local.cluster.get().and_then(|own| *own.borrow())
     }
 
-    /// Whether a server of a cluster that is being secured has a good token, and there is no leader to admit it. It takes
-    /// no part in elections while it waits for that.
+    /// Whether the applicant is a server of this cluster, and there is no leader to admit it. It takes no part in
+    /// elections while it waits for that.
     pub(crate) fn is_needed_for_quorum(&self, applicant: &Applicant, application: &Application) -> bool {
-        let state = self.store.snapshot();
-        let (Some(server), Ok(Membership { keys, roster, .. })) = (self.role.server(), Membership::of(&state)) else {
-            return false;
-        };
-        let is_good = |token| self.check_token(roster, token, &JoinRole::Server).is_ok();
-        keys.rotation == Rotation::Open
-            && server.consensus.live_leader().0.is_none()
-            && application.join_token.as_ref().is_some_and(is_good)
-            && application.cluster == self.cluster_id()
-            && server.status().servers.iter().any(|member| member.name == applicant.names.node)
+        self.role.server().is_some_and(|server| {
+            server.consensus.live_leader().0.is_none()
+                && application.cluster == self.cluster_id()
+                && server.status().servers.iter().any(|member| member.name == applicant.names.node)
+        })
     }
 
     /// The id of a join token that is good for this role.
@@ -167,12 +162,12 @@ impl Ca {
         let seems_alive = self.pool()?.member(name).is_some_and(|member| !member.is_gone());
         let answers =
             seems_alive && matches!(timeout(PING_TIMEOUT, self.pool()?.ping_by_stream(name)).await, Ok(Ok(())));
-        let mut rivals = self.rivals.lock().or_abort();
-        if answers && !rivals.contains(&(new, old.id)) {
-            rivals.push_front((new, old.id));
-            rivals.truncate(RIVALS_MAX);
+        let mut name_conflicts = self.name_conflicts.lock().or_abort();
+        if answers && !name_conflicts.contains(&(new, old.id)) {
+            name_conflicts.push_front((new, old.id));
+            name_conflicts.truncate(NAME_CONFLICTS_MAX);
         }
-        if rivals.contains(&(new, old.id)) {
+        if name_conflicts.contains(&(new, old.id)) {
             const REMEDY: &str = "choose a different one with -node, or run `quorate cluster remove` for the other";
             return Err(Refusal::denied(format!("a different machine runs under the name {name:?}; {REMEDY}")));
         }

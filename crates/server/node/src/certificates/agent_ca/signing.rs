@@ -50,7 +50,7 @@ impl Ca {
             CaRequest::Enrol(applicant, application) => {
                 Reply::Grant(self.enrol(applicant, application, from, wait).await?.into())
             }
-            CaRequest::Found(founding) => self.found(founding, wait).await.map(|()| Reply::Done)?,
+            CaRequest::Bootstrap(bootstrap) => self.bootstrap(bootstrap, wait).await.map(|()| Reply::Done)?,
             CaRequest::CreateJoinToken(role, lifetime, uses) => {
                 Reply::JoinToken(self.create_join_token(role, *lifetime, *uses, wait).await?.into())
             }

@@ -4,6 +4,7 @@
 //! that it has known. So it comes back by itself after any time off. Servers have the CA's key and sign for themselves
 //! if they must, so they come back even if all of them were off.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -15,7 +16,7 @@ use quorate_gossip::Gossip;
 use quorate_gossip::keyring::Keyring;
 use quorate_peer::{Managed, OwnCertificate};
 use quorate_protocol::{Applicant, Application, Caller, Govern, Grant, calls};
-use quorate_state::Secret;
+use quorate_state::{JoinRole, Secret};
 use quorate_tls::Roots;
 use rustls::pki_types::CertificateDer;
 use tokio::time::{Instant, sleep};
@@ -134,11 +135,13 @@ impl Joiner {
 }
 
 impl Keyholder for Joiner {
-    fn pass_keys_on(&self, host: &Host, asked: (&Applicant, &Application), is_invited: bool) -> Option<Grant> {
+    fn pass_keys_on(&self, host: &Host, asked: (&Applicant, &Application), is_needed: bool) -> Option<Grant> {
         let (applicant, application) = asked;
         let membership = self.membership();
         let access = membership.access();
         let id = application.credential.digest().id();
+        let is_good = |token| membership.admits_server(token, host.wall.now_ms());
+        let is_invited = is_needed && application.join_token.as_ref().is_some_and(is_good);
         if application.revision >= access.revision || !(is_invited || access.server_ids.contains(&id)) {
             return None;
         }
@@ -184,7 +187,7 @@ impl Enrolment {
         self.remember(joiner, membership).await?;
         let anybody = Caller::anonymous();
         match &joiner.entry {
-            Some(Entry::Init(init)) if self.is_first(init).await => self.prepare_founding(joiner, init).await,
+            Some(Entry::Init(init)) if self.is_first(init).await => self.prepare_bootstrap(joiner, init).await,
             Some(Entry::Init(_)) if self.in_use.is_some() => Err(BEGUN_ELSEWHERE.into()),
             Some(Entry::Init(init)) if init.secret.is_none() => {
                 Err("a different server has made the cluster already; use a join token instead of -init".into())
@@ -312,6 +315,17 @@ impl Enrolment {
         }
     }
 
+    /// Saves the join tokens for servers, if they have changed.
+    pub(super) async fn remember_server_tokens(&self, node: &Requester) {
+        let Some(joiner) = self.joiner() else { return };
+        let mut membership = joiner.membership();
+        let Some(tokens) = changed_server_tokens(node, &membership) else { return };
+        membership.server_tokens = tokens;
+        if let Err(problem) = self.remember(joiner, membership).await {
+            warn!(%problem, "the join tokens for servers can't be saved");
+        }
+    }
+
     /// Waits until the cluster has changed, or may have.
     pub(super) async fn outdated(&self, node: &Requester) -> News {
         let Some((joiner, gossip)) = self.joiner().zip(node.gossip.as_ref()) else {
@@ -332,6 +346,9 @@ impl Enrolment {
                 }
                 newest = live.iter().filter_map(|it| it.tags.get(REVISION_TAG)?.parse().ok()).fold(newest, u64::max);
                 alone_since = is_alone(node, &membership).then(|| alone_since.unwrap_or_else(Instant::now));
+            }
+            if changed_server_tokens(node, &membership).is_some() {
+                return News::ServerTokens;
             }
             let access = node.store.published().roster().and_then(|roster| roster.federation.clone());
             let has_news = newest > membership.revision || access.is_some() && access != membership.federation;
@@ -380,8 +397,21 @@ pub(super) async fn lead_if_open(node: &Requester) {
 pub(super) enum News {
     /// The address of a server.
     Server,
+    /// A change of the join tokens for servers.
+    ServerTokens,
     /// Newer keys.
     Keys,
+}
+
+/// What [`Membership::server_tokens`] should be, unless it is that already.
+fn changed_server_tokens(node: &Requester, saved: &Membership) -> Option<BTreeMap<String, u64>> {
+    // An earlier state may be older than the file.
+    node.role.server().filter(|server| server.shown.has_caught_up())?;
+    let state = node.store.published();
+    let tokens = state.roster()?.tokens.iter().filter(|_| saved.is_open);
+    let usable = tokens.filter(|token| token.role == JoinRole::Server && token.uses_left != Some(0));
+    Some(usable.map(|token| (token.id.to_string(), token.expires_ms)).collect())
+        .filter(|new| *new != saved.server_tokens)
 }
 
 fn live_servers(gossip: &Gossip) -> Vec<Member> {

@@ -1,5 +1,6 @@
 //! The file in which a node keeps what it needs to belong to a cluster that it has joined with a token.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::files::{self, IssuedFiles};
 use crate::routing::members::Member;
 
-const VERSION: u32 = 3;
+const VERSION: u32 = 4;
 /// How many servers a node remembers of those that it has seen in gossip.
 pub(super) const SERVERS_MAX: usize = 64;
 
@@ -28,7 +29,8 @@ pub struct Membership {
     pub(super) node: String,
     pub(super) datacenter: String,
     /// On the first server, until the cluster is in its log: the init secret.
-    pub(super) founding: Option<String>,
+    #[serde(rename = "founding")]
+    pub(super) init_secret: Option<String>,
     pub(super) revision: u64,
     /// Empty until the node has joined.
     pub(super) roots: Vec<String>,
@@ -48,6 +50,10 @@ pub struct Membership {
     /// The id of the join token that it has used last. Since version 3.
     #[serde(default)]
     pub(super) joined_with: Option<String>,
+    /// On a server of a cluster that is being secured: the ids of the join tokens for servers, and when each expires.
+    /// After a restart, the state has none of them until there is a leader. Since version 4.
+    #[serde(default)]
+    pub(super) server_tokens: BTreeMap<String, u64>,
 }
 
 /// Stores the access to other datacenters as the log does, in base64.
@@ -112,9 +118,15 @@ impl Membership {
         self.joined_with == Some(token.id().to_string())
     }
 
+    /// Whether this is the secret of a join token for servers that has not expired.
+    pub(super) fn admits_server(&self, join_token: &Secret, now_ms: u64) -> bool {
+        let expires_ms = self.server_tokens.get(&join_token.digest().id().to_string());
+        self.is_open && expires_ms.is_some_and(|expires_ms| now_ms < *expires_ms)
+    }
+
     /// Whether this is the first server, and has yet to make the cluster.
-    pub fn is_founding(&self) -> bool {
-        self.founding.is_some()
+    pub fn is_bootstrapping(&self) -> bool {
+        self.init_secret.is_some()
     }
 
     /// The node's ACL token.

@@ -9,9 +9,9 @@
 
 mod again;
 mod asking;
+mod bootstrap;
 mod files;
 mod first_server;
-mod founding;
 mod inherited;
 mod joining;
 mod membership;
@@ -204,6 +204,7 @@ impl Enrolment {
         let mut pause = PAUSE_MIN;
         loop {
             self.use_keys(node).await;
+            self.remember_server_tokens(node).await;
             let since = Instant::now();
             let is_refused = tokio::select! {
                 biased;
@@ -211,6 +212,7 @@ impl Enrolment {
                 () = self.root_replaced(identities) => false,
                 news = self.outdated(node) => match news {
                     News::Keys => false,
+                    News::ServerTokens => continue,
                     News::Server => {
                         self.remember_servers(node).await;
                         continue;

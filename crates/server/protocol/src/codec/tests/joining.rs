@@ -8,7 +8,7 @@ use quorate_state::{
 use uuid::Uuid;
 
 use crate::{
-    Applicant, Application, Body, CaRequest, CertificateNames, ClusterAccess, ClusterOverview, Founding, Grant,
+    Applicant, Application, Body, CaRequest, CertificateNames, ClusterAccess, ClusterBootstrap, ClusterOverview, Grant,
     LocalKey, NewJoinToken, Reply,
 };
 
@@ -68,7 +68,7 @@ pub(crate) fn requests() -> Vec<(String, Body)> {
         revision: 1,
         cluster: None,
     };
-    let founding = Founding {
+    let bootstrap = ClusterBootstrap {
         ca: ca(Rotation::Complete),
         node: node(),
         tokens: vec![token()],
@@ -78,7 +78,7 @@ pub(crate) fn requests() -> Vec<(String, Body)> {
     };
     let requests = [
         ("enrol", CaRequest::Enrol(applicant, application)),
-        ("found", CaRequest::Found(founding.into())),
+        ("found", CaRequest::Bootstrap(bootstrap.into())),
         ("create-join-token", CaRequest::CreateJoinToken(JoinRole::Server, Duration::from_secs(300), Some(2))),
         ("revoke-join-token", CaRequest::RevokeJoinToken(token().id)),
         ("remove-node", CaRequest::RemoveNode(node().name)),

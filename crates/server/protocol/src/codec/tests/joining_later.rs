@@ -11,8 +11,8 @@ use uuid::Uuid;
 
 use super::joining::{ca, node, roster, token};
 use crate::{
-    Applicant, Application, Body, CaRequest, CertificateNames, ClusterAccess, DatacenterApplication, DatacenterReport,
-    Founding, Grant, LocalKey, Reply,
+    Applicant, Application, Body, CaRequest, CertificateNames, ClusterAccess, ClusterBootstrap, DatacenterApplication,
+    DatacenterReport, Grant, LocalKey, Reply,
 };
 
 fn west() -> JoinedDatacenter {
@@ -56,7 +56,7 @@ pub(crate) fn requests() -> Vec<(String, Body)> {
     let cluster = Some(Uuid::from_u128(7));
     let application =
         Application { credential: "sesame".into(), is_server: true, join_token: None, revision: 1, cluster };
-    let founding = Founding {
+    let bootstrap = ClusterBootstrap {
         ca: ca(Rotation::Complete),
         node: node(),
         tokens: Vec::new(),
@@ -74,7 +74,7 @@ pub(crate) fn requests() -> Vec<(String, Body)> {
     let report = DatacenterReport { name: "west".into(), roots, servers, version: access().version };
     let requests = [
         ("enrol-with-data", CaRequest::Enrol(applicant, application)),
-        ("found-later", CaRequest::Found(founding.into())),
+        ("found-later", CaRequest::Bootstrap(bootstrap.into())),
         (
             "invite-datacenter",
             CaRequest::CreateJoinToken(JoinRole::Datacenter("west".into()), Duration::from_secs(300), None),

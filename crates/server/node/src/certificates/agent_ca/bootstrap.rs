@@ -1,6 +1,6 @@
 //! The leader makes its cluster one that nodes join with tokens. That cluster is new, or is in use and open.
 
-use quorate_protocol::{Founding, Refusal};
+use quorate_protocol::{ClusterBootstrap, Refusal};
 use quorate_state::{
     ANONYMOUS_TOKEN, AclEntry, AclOperation, BuiltInCa, FORMAT_OF_JOINING_LATER, Federate, Link, OPEN_POLICY,
     OPEN_POLICY_NAME, Operation, Policy, PreparedQuery, Response, RosterOperation, Rotation, Secret, Token,
@@ -17,50 +17,50 @@ use crate::server::Leading;
 impl Ca {
     /// Each step may be repeated. The last one makes the cluster, so an interruption leaves none half made. After a denial,
     /// asking again won't help.
-    pub(super) async fn found(&self, founding: &Founding, wait: LeaderWait) -> Result<(), Refusal> {
+    pub(super) async fn bootstrap(&self, bootstrap: &ClusterBootstrap, wait: LeaderWait) -> Result<(), Refusal> {
         let leader = self.registrar(wait).await?.leader;
         let state = self.store.snapshot();
         // While the cluster is open, each of its servers may make it: the first may be lost, or several start at once.
         let made = Membership::of(&state).ok();
         let is_open = |ca: &BuiltInCa| ca.cluster.as_ref().is_some_and(|keys| keys.rotation == Rotation::Open);
-        let has_root = |ca: &BuiltInCa| ca.roots.iter().any(|root| founding.ca.roots.contains(root));
+        let has_root = |ca: &BuiltInCa| ca.roots.iter().any(|root| bootstrap.ca.roots.contains(root));
         if let Some(Membership { ca, roster, .. }) = &made
-            && (has_root(ca) || !is_open(ca) || !is_open(&founding.ca))
+            && (has_root(ca) || !is_open(ca) || !is_open(&bootstrap.ca))
         {
-            let is_ours = roster.node(&founding.node.name).is_some_and(|node| node.id == founding.node.id);
+            let is_ours = roster.node(&bootstrap.node.name).is_some_and(|node| node.id == bootstrap.node.id);
             return is_ours
                 .ok_or_else(|| Refusal::denied("a different server has made the cluster; join with a token"));
         }
-        if founding.federation.is_none() && state.federation().is_some() {
+        if bootstrap.federation.is_none() && state.federation().is_some() {
             return Err(Refusal::denied("this cluster is in a federation, which has to be secured by hand"));
         }
-        if is_open(&founding.ca) {
+        if is_open(&bootstrap.ca) {
             match leader.commit(&Operation::ActivateFormat(FORMAT_OF_JOINING_LATER)).await {
                 Err(Refusal::Rejected(reason)) => return Err(Refusal::denied(reason)),
                 activated => activated?,
             };
         }
-        if made.is_none() && (founding.admits_anonymous || state.bootstrapped().is_none()) {
+        if made.is_none() && (bootstrap.admits_anonymous || state.bootstrapped().is_none()) {
             self.clear_query_tokens(leader).await?;
         }
-        change(leader, RosterOperation::Join(founding.node.clone())).await?;
-        for token in &founding.tokens {
+        change(leader, RosterOperation::Join(bootstrap.node.clone())).await?;
+        for token in &bootstrap.tokens {
             change(leader, RosterOperation::AddToken(token.clone(), 0)).await?;
         }
-        match founding.federation.clone() {
+        match bootstrap.federation.clone() {
             Some(access) => {
                 let replaces = state.roster().and_then(|roster| roster.federation.as_ref()).map(|old| old.version);
                 let federate = Federate { replaces, access, token: None, is_removal: false };
                 change(leader, RosterOperation::Federate(federate)).await?;
             }
-            None => self.create_first_token(leader, founding).await?,
+            None => self.create_first_token(leader, bootstrap).await?,
         }
-        if founding.admits_anonymous && made.is_none() {
+        if bootstrap.admits_anonymous && made.is_none() {
             self.admit_anonymous(leader).await?;
         }
         let ca = match made {
-            Some(made) => made.succeeded_by(&founding.ca, &self.local.host).map_err(not_made)?,
-            None => BuiltInCa { revision: state.ca().map_or(0, |old| old.revision) + 1, ..founding.ca.clone() },
+            Some(made) => made.succeeded_by(&bootstrap.ca, &self.local.host).map_err(not_made)?,
+            None => BuiltInCa { revision: state.ca().map_or(0, |old| old.revision) + 1, ..bootstrap.ca.clone() },
         };
         match leader.commit(&Operation::SetCa(ca.into())).await? {
             Response::Flag(true) => Ok(()),
@@ -68,12 +68,12 @@ impl Ca {
         }
     }
 
-    async fn create_first_token(&self, leader: Leading<'_>, founding: &Founding) -> Result<(), Refusal> {
+    async fn create_first_token(&self, leader: Leading<'_>, bootstrap: &ClusterBootstrap) -> Result<(), Refusal> {
         let state = self.store.snapshot();
-        if state.token_by_secret(&founding.management_token.digest()).is_some() {
+        if state.token_by_secret(&bootstrap.management_token.digest()).is_some() {
             return Ok(());
         }
-        let token = self.acl.management_token(founding.management_token.clone(), "First management token");
+        let token = self.acl.management_token(bootstrap.management_token.clone(), "First management token");
         let operation = match state.bootstrapped() {
             None => AclOperation::Bootstrap(token, None),
             Some(_) => AclOperation::Create(AclEntry::Token(token)),

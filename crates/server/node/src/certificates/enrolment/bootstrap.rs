@@ -9,7 +9,7 @@ use std::time::Duration;
 use quorate_ca::{Certificate, InitSecret, Invitation};
 use quorate_gossip::keyring::Key;
 use quorate_protocol::{
-    CaRequest, Caller, ClusterAccess, DatacenterApplication, Founding, Grant, Refusal, Reply, calls,
+    CaRequest, Caller, ClusterAccess, ClusterBootstrap, DatacenterApplication, Grant, Refusal, Reply, calls,
 };
 use quorate_state::{
     BuiltInCa, ClusterKeys, FederationAccess, JoinRole, JoinToken, JoinedNode, Root, Rotation, Secret,
@@ -25,7 +25,7 @@ use crate::certificates::requester::Requester;
 
 impl Enrolment {
     /// Makes the cluster's keys, and has the primary admit them if there is one.
-    pub(super) async fn prepare_founding(&self, joiner: &Joiner, init: &Init) -> Result<Renewal, Failure> {
+    pub(super) async fn prepare_bootstrap(&self, joiner: &Joiner, init: &Init) -> Result<Renewal, Failure> {
         let not_made = |error| format!("the cluster's CA can't be made: {error}");
         let secret = init.secret.clone().map_or_else(InitSecret::generate, Ok).map_err(not_made)?;
         let ca = rotation::first(&self.host, joiner.issuing(), secret.ca_key.clone()).map_err(not_made)?;
@@ -44,7 +44,7 @@ impl Enrolment {
         };
         let grant = Grant { roots: ca.roots, ..joiner.membership().regrant(String::new()) };
         let mut membership = joiner.membership().with(&grant, &access);
-        membership.founding = Some(secret.text().exposed.clone());
+        membership.init_secret = Some(secret.text().exposed.clone());
         self.remember(joiner, membership).await?;
         self.resume(joiner).await
     }
@@ -92,24 +92,25 @@ impl Enrolment {
 
     /// On the first server, puts the cluster into the log. Returns its first secrets, unless that was done before.
     ///
-    /// The secrets stay on disk until [`Self::founded`] is called, so a crash doesn't lose them.
-    pub async fn found(&self, identities: &Identities) -> Result<Option<InitSecret>, EnrolmentError> {
+    /// The secrets stay on disk until [`Self::finish_bootstrap`] is called, so a crash doesn't lose them.
+    pub async fn bootstrap(&self, identities: &Identities) -> Result<Option<InitSecret>, EnrolmentError> {
         let Some(joiner) = self.joiner() else { return Ok(None) };
         let membership = joiner.membership();
-        let Some(secret) = &membership.founding else { return Ok(None) };
+        let Some(secret) = &membership.init_secret else { return Ok(None) };
         let secret = secret.parse::<InitSecret>().map_err(|error| error.to_string())?;
         // A server that was interrupted goes on even without -init. It then admits nobody until there is a new token.
         let without_tokens = Init { secret: None, servers: 1, token_lifetime: Duration::ZERO, primary: None };
         let init = if let Some(Entry::Init(init)) = joiner.entry() { init } else { &without_tokens };
         let node = &identities.node;
         self.use_keys(node).await;
-        if let Err(denial) = self.commit_founding(node, self.founding(joiner, init, &secret)).await {
+        if let Err(denial) = self.commit_bootstrap(node, self.bootstrap_request(joiner, init, &secret)).await {
             // Without the keys, the server starts as it did before.
             let forgotten = Membership::new(membership.credential.as_str().into());
             self.remember(joiner, forgotten).await.map_err(|failure| failure.to_string())?;
             return Err(format!("the cluster can't be made: {denial}").into());
         }
         node.acl.enforce();
+        self.remember_server_tokens(node).await;
         // A further datacenter copies that from the primary.
         while node.store.published().token_by_secret(&secret.management_token().digest()).is_none()
             && membership.federation.is_some()
@@ -121,13 +122,13 @@ impl Enrolment {
     }
 
     /// Fails only with a denial.
-    async fn commit_founding(&self, node: &Requester, founding: Founding) -> Result<(), Refusal> {
+    async fn commit_bootstrap(&self, node: &Requester, bootstrap: ClusterBootstrap) -> Result<(), Refusal> {
         let mut pause = PAUSE_MIN;
         loop {
             if self.in_use.is_some() {
                 lead_if_open(node).await;
             }
-            match node.call(calls::found_cluster(founding.clone().into()).by(Caller::itself())).await {
+            match node.call(calls::bootstrap_cluster(bootstrap.clone().into()).by(Caller::itself())).await {
                 Err(refusal) if !matches!(refusal, Refusal::Denied(_)) => {
                     warn!(%refusal, "the cluster is not made yet")
                 }
@@ -138,10 +139,10 @@ impl Enrolment {
     }
 
     /// Forgets the init secret, after what follows from it has been handed out.
-    pub async fn founded(&self) -> Result<(), EnrolmentError> {
+    pub async fn finish_bootstrap(&self) -> Result<(), EnrolmentError> {
         let Some(joiner) = self.joiner() else { return Ok(()) };
         let mut membership = joiner.membership();
-        membership.founding = None;
+        membership.init_secret = None;
         self.remember(joiner, membership).await.map_err(|failure| failure.to_string().into())
     }
 
@@ -151,7 +152,7 @@ impl Enrolment {
         init.servers.saturating_sub(1).max(in_use as u32)
     }
 
-    fn founding(&self, joiner: &Joiner, init: &Init, secret: &InitSecret) -> Founding {
+    fn bootstrap_request(&self, joiner: &Joiner, init: &Init, secret: &InitSecret) -> ClusterBootstrap {
         let membership = joiner.membership();
         let now_ms = self.host.wall.now_ms();
         let root = |certificate: &String| {
@@ -172,7 +173,7 @@ impl Enrolment {
             uses_left: is_for_servers.then(|| self.other_servers(init)),
         };
         let name = self.names.node.clone();
-        Founding {
+        ClusterBootstrap {
             ca: BuiltInCa { roots, key: secret.ca_key.clone(), revision: 0, cluster: Some(keys) },
             node: JoinedNode { id: joiner.id(), name, is_server: true, joined_ms: now_ms, token: None },
             tokens: [true, false].map(token).into(),
@@ -184,7 +185,7 @@ impl Enrolment {
 
     /// Whether this server has yet to secure a cluster that was in use without ACLs.
     pub fn admits_anonymous(&self) -> bool {
-        self.joiner().is_some_and(|joiner| joiner.membership().is_founding())
+        self.joiner().is_some_and(|joiner| joiner.membership().is_bootstrapping())
             && self.in_use.as_ref().is_some_and(|cluster| !cluster.has_acls)
     }
 }
