@@ -4,10 +4,11 @@
 //! checked before the agent is stopped, and after a failure or Ctrl-C the machine is as it was. Only the
 //! cluster's keys can't be taken back: an agent that has got them keeps the file that goes with them.
 
-use std::io::{self, Write as _};
+use std::io::Write as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
+use anyhow::anyhow;
 use quorate_api::client::{Client, Query};
 use quorate_base::Host;
 use quorate_ca::{InitSecret, Invitation, TokenKind};
@@ -89,102 +90,139 @@ pub(super) async fn join(flags: &ClusterJoinFlags, agent: &dyn Agent) -> Result<
 }
 
 /// Starts the agent with both sets of keys, and then removes the secret ones.
-async fn set_up(
-    flags: &MachineFlags,
-    mut lasting: Value,
-    secrets: Value,
-    agent: &dyn Agent,
-) -> Result<Settings, Failure> {
-    let MachineFlags { bind, config_dir, datacenter, node, server_port, unit } = flags;
-    let state = systemctl(&["show", "--property=LoadState,ActiveState"], unit).await.unwrap_or_default();
-    if !state.contains("LoadState=loaded") {
-        let remedy = "install the package, or run quorate agent with -init or -join-token";
-        return Err(Failure::new(format!("There is no systemd unit {unit:?}; {remedy}")));
-    }
-    let was_active = state.contains("ActiveState=active");
-    let file = config_dir.join(FILE);
-    let failed =
-        || Failure::of(if file.exists() { "Error replacing the cluster's file" } else { "Error writing a file" });
-    let before = read(config_dir).ok();
-    let joined = before.as_ref().filter(|settings| membership(settings).is_some_and(|it| it.is_admitted()));
-    if let Some(settings) = joined
-        && (settings.cluster.is_server || has_leader(settings).await)
-    {
-        return Err(Failure::new(match was_active {
-            true => "This machine belongs to a cluster already; quorate cluster status shows it".to_owned(),
-            false => format!("This machine belongs to a cluster already; `systemctl start {unit}` starts its agent"),
-        }));
-    }
-    let had_keys = before.as_ref().is_some_and(has_keys);
-    let joins_again = joined.is_some();
-    let member = before.filter(is_member);
-    if member.as_ref().is_some_and(|before| !before.cluster.is_server) && lasting["server"] == true {
-        const REMEDY: &str = "use the command for client agents, or move its data directory aside to make it a server";
-        return Err(Failure::new(format!("This machine is a client agent; {REMEDY}")));
-    }
-    member.iter().for_each(|settings| keep_working(settings, &mut lasting));
-    lasting["bootstrap_expect"] = 0.into();
-    for (key, value) in [("bind_addr", bind), ("datacenter", datacenter), ("node_name", node)] {
-        value.iter().for_each(|value| lasting[key] = value.as_str().into());
-    }
-    server_port.iter().for_each(|port| lasting["ports"] = json!({"server": port}));
-    let replaced = std::fs::read(&file).ok().map(|bytes| quorate_json::from_slice::<Value>(&bytes));
-    let replaced = replaced.transpose().map_err(Failure::of("Error reading the cluster's file"))?;
-    // The printed command doesn't repeat the flags with which this machine has joined, such as its name.
-    for (key, value) in replaced.iter().filter(|_| joins_again).filter_map(Value::as_object).flatten() {
-        if lasting.get(key).is_none() && secrets.get(key).is_none() {
-            lasting[key] = value.clone();
-        }
-    }
+async fn set_up(flags: &MachineFlags, lasting: Value, secrets: Value, agent: &dyn Agent) -> Result<Settings, Failure> {
+    let before = Before::inspect(flags).await?;
+    let lasting = before.lasting_keys(flags, lasting, &secrets)?;
     let mut first = lasting.clone();
     secrets.as_object().into_iter().flatten().for_each(|(key, secret)| first[key] = secret.clone());
     let signals = Shutdown::listen().and_then(|shutdown| Ok((shutdown, signal(SignalKind::hangup())?)));
     let (mut shutdown, mut hangup) = signals.map_err(Failure::of("Error listening to signals"))?;
-    write(&file, &first).map_err(failed())?;
+    save(flags, &first)?;
     let mut has_stopped = false;
     let setting_up = async {
-        let settings = read(config_dir).and_then(|settings| agent.validate(&settings).map(|_| settings));
-        let settings = settings.map_err(|error| error.to_string())?;
+        let settings = read(&flags.config_dir).and_then(|settings| agent.validate(&settings).map(|_| settings))?;
         check_address(&settings)?;
-        check_servers(&settings, was_active).await?;
+        check_servers(&settings, before.was_active).await?;
         has_stopped = true;
         // A client agent that is stopped leaves the cluster, and its sessions end. It may not be running.
-        if member.is_some_and(|before| !before.cluster.is_server) {
-            let _ = systemctl(&["kill", "--signal=SIGKILL"], unit).await;
+        if before.is_client_agent() {
+            let _ = systemctl(&["kill", "--signal=SIGKILL"], &flags.unit).await;
         }
-        start(unit).await?;
-        if joins_again {
-            until_back(&settings, unit).await?;
+        start(&flags.unit).await.map_err(anyhow::Error::msg)?;
+        if before.was_admitted {
+            until_back(&settings, &flags.unit).await?;
         }
-        Ok(settings)
+        anyhow::Ok(settings)
     };
     let started = tokio::select! {
         started = setting_up => started,
-        () = shutdown.requested() => Err("Interrupted".to_owned()),
-        _ = hangup.recv() => Err("Interrupted".to_owned()),
+        () = shutdown.requested() => Err(anyhow!("Interrupted")),
+        _ = hangup.recv() => Err(anyhow!("Interrupted")),
     };
-    let mut problem = match started {
-        Ok(settings) => return write(&file, &lasting).map(|()| settings).map_err(failed()),
-        Err(problem) => problem,
-    };
-    if has_stopped {
-        systemctl(&["stop"], unit).await.map_err(Failure::new)?;
+    match started {
+        Ok(settings) => save(flags, &lasting).map(|()| settings),
+        Err(problem) => {
+            let remark = before.restore(flags, &lasting, has_stopped).await?;
+            Err(Failure::new(format!("{problem}{remark}")).multiline())
+        }
     }
-    let has_new_keys = !had_keys && read(config_dir).is_ok_and(|settings| has_keys(&settings));
-    if has_new_keys {
-        write(&file, &lasting).map_err(failed())?;
-        systemctl(&["enable", "--quiet"], unit).await.map_err(Failure::new)?;
-        problem += &format!(
-            "\nThis machine has its cluster's keys, and keeps {}. `systemctl start {unit}` goes on",
-            file.display()
-        );
-    } else {
-        replaced.map_or_else(|| std::fs::remove_file(&file), |old| write(&file, &old)).map_err(failed())?;
+}
+
+/// The machine as the command has found it.
+struct Before {
+    was_active: bool,
+    had_keys: bool,
+    /// Whether it is a client agent that has joined, but whose servers no longer answer it.
+    was_admitted: bool,
+    /// Its settings, if it is in a cluster with others.
+    member: Option<Settings>,
+    /// The content of [`FILE`].
+    file: Option<Value>,
+}
+
+impl Before {
+    /// Fails if the machine can't join.
+    async fn inspect(flags: &MachineFlags) -> Result<Self, Failure> {
+        let unit = &flags.unit;
+        let state = systemctl(&["show", "--property=LoadState,ActiveState"], unit).await.unwrap_or_default();
+        if !state.contains("LoadState=loaded") {
+            let remedy = "install the package, or run quorate agent with -init or -join-token";
+            return Err(Failure::new(format!("There is no systemd unit {unit:?}; {remedy}")));
+        }
+        let was_active = state.contains("ActiveState=active");
+        let settings = read(&flags.config_dir).ok();
+        let admitted = settings.as_ref().filter(|settings| membership(settings).is_some_and(|it| it.is_admitted()));
+        if let Some(settings) = admitted
+            && (settings.cluster.is_server || has_leader(settings).await)
+        {
+            return Err(Failure::new(match was_active {
+                true => "This machine belongs to a cluster already; quorate cluster status shows it".to_owned(),
+                false => {
+                    format!("This machine belongs to a cluster already; `systemctl start {unit}` starts its agent")
+                }
+            }));
+        }
+        let file = std::fs::read(flags.config_dir.join(FILE)).ok().map(|bytes| quorate_json::from_slice(&bytes));
+        Ok(Self {
+            was_active,
+            had_keys: settings.as_ref().is_some_and(has_keys),
+            was_admitted: admitted.is_some(),
+            member: settings.filter(is_member),
+            file: file.transpose().map_err(Failure::of("Error reading the cluster's file"))?,
+        })
     }
-    if has_stopped && was_active {
-        systemctl(&["start", "--no-block"], unit).await.map_err(Failure::new)?;
+
+    fn is_client_agent(&self) -> bool {
+        self.member.as_ref().is_some_and(|settings| !settings.cluster.is_server)
     }
-    Err(Failure::new(problem).multiline())
+
+    /// Completes the keys that stay in [`FILE`].
+    fn lasting_keys(&self, flags: &MachineFlags, mut lasting: Value, secrets: &Value) -> Result<Value, Failure> {
+        let MachineFlags { bind, datacenter, node, server_port, config_dir: _, unit: _ } = flags;
+        if self.is_client_agent() && lasting["server"] == true {
+            const REMEDY: &str =
+                "use the command for client agents, or move its data directory aside to make it a server";
+            return Err(Failure::new(format!("This machine is a client agent; {REMEDY}")));
+        }
+        self.member.iter().for_each(|settings| keep_working(settings, &mut lasting));
+        lasting["bootstrap_expect"] = 0.into();
+        for (key, value) in [("bind_addr", bind), ("datacenter", datacenter), ("node_name", node)] {
+            value.iter().for_each(|value| lasting[key] = value.as_str().into());
+        }
+        server_port.iter().for_each(|port| lasting["ports"] = json!({"server": port}));
+        // The printed command doesn't repeat the flags with which this machine has joined, such as its name.
+        for (key, value) in self.file.iter().filter(|_| self.was_admitted).filter_map(Value::as_object).flatten() {
+            if lasting.get(key).is_none() && secrets.get(key).is_none() {
+                lasting[key] = value.clone();
+            }
+        }
+        Ok(lasting)
+    }
+
+    /// Puts the machine back after a failure. Returns a remark for the error if the agent keeps its new keys.
+    async fn restore(&self, flags: &MachineFlags, lasting: &Value, has_stopped: bool) -> Result<String, Failure> {
+        let unit = &flags.unit;
+        let file = flags.config_dir.join(FILE);
+        let mut remark = String::new();
+        if has_stopped {
+            systemctl(&["stop"], unit).await.map_err(Failure::new)?;
+        }
+        if !self.had_keys && read(&flags.config_dir).is_ok_and(|settings| has_keys(&settings)) {
+            save(flags, lasting)?;
+            systemctl(&["enable", "--quiet"], unit).await.map_err(Failure::new)?;
+            let file = file.display();
+            remark =
+                format!("\nThis machine has its cluster's keys, and keeps {file}. `systemctl start {unit}` goes on");
+        } else if let Some(old) = &self.file {
+            save(flags, old)?;
+        } else {
+            std::fs::remove_file(&file).map_err(Failure::of("Error removing the cluster's file"))?;
+        }
+        if has_stopped && self.was_active {
+            systemctl(&["start", "--no-block"], unit).await.map_err(Failure::new)?;
+        }
+        Ok(remark)
+    }
 }
 
 fn read(directory: &Path) -> Result<Settings, quorate_config::ConfigError> {
@@ -221,9 +259,10 @@ fn has_keys(settings: &Settings) -> bool {
     membership(settings).is_some_and(|it| it.has_joined())
 }
 
-/// Writes a file that only root and the group of its directory can read.
-fn write(file: &Path, content: &Value) -> io::Result<()> {
+/// Writes [`FILE`], which only root and the group of its directory can read.
+fn save(flags: &MachineFlags, content: &Value) -> Result<(), Failure> {
     const MODE: u32 = 0o640;
+    let file = flags.config_dir.join(FILE);
     let fresh = file.with_extension("new");
     let written = (|| {
         let mut open = std::fs::File::options().write(true).create(true).truncate(true).mode(MODE).open(&fresh)?;
@@ -231,9 +270,9 @@ fn write(file: &Path, content: &Value) -> io::Result<()> {
         fchown(&open, None, Some(std::fs::metadata(file.with_file_name("."))?.gid()))?;
         writeln!(open, "{content:#}")?;
         open.sync_all()?;
-        std::fs::rename(&fresh, file)
+        std::fs::rename(&fresh, &file)
     })();
-    written.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", file.display())))
+    written.map_err(Failure::of(&format!("Error writing {}", file.display())))
 }
 
 /// Starts the unit, now and at each boot. If that fails, it stays stopped, and the error has the end of its log.
