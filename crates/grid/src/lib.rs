@@ -31,8 +31,6 @@ mod check;
 mod codec;
 #[cfg(feature = "actors")]
 pub mod connect;
-#[cfg(feature = "deployment")]
-pub mod deployment;
 mod distinct;
 mod engine;
 #[cfg(feature = "actors")]
@@ -41,14 +39,14 @@ pub mod guide;
 #[cfg(feature = "hosts")]
 pub mod hosts;
 mod key;
+#[cfg(feature = "actors")]
+mod lags;
 mod lane;
 mod link;
 mod parallel;
-pub mod picture;
 mod reach;
 mod records;
 mod runner;
-pub mod schema;
 mod signals;
 mod slots;
 mod state_map;
@@ -58,10 +56,13 @@ mod value;
 
 pub use build::{Builder, Contact, Fused, Partitioned, State, Stop, Switch};
 pub use check::{Fault, Faults, Problem};
-#[cfg(feature = "deployment")]
-pub use deployment::descriptor::Descriptor;
 pub use key::KeyHash;
 pub use parallel::ParallelRunner;
+#[cfg(feature = "deployment")]
+#[doc(inline)]
+pub use quorate_grid_model::{Descriptor, deployment};
+#[doc(inline)]
+pub use quorate_grid_model::{picture, schema};
 pub use runner::{Runner, Step, Trace};
 pub use signals::{Port, Signals};
 pub use state_map::StateMap;

@@ -115,7 +115,7 @@ impl Runner {
 
     /// Its watermarks.
     pub fn gauges(&self) -> Gauges {
-        Gauges { watermarks: self.machine.watermarks(|_| true).collect(), ..Gauges::default() }
+        Gauges::of(self.machine.watermarks(|_| true).collect(), Default::default())
     }
 
     /// How many of the [counted](Self::counts) signals went in batches, where each costs a fraction.

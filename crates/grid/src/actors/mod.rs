@@ -54,7 +54,7 @@ use quorate_actor::{Address, Reason, SpawnError, System};
 pub use self::monitor::{Load, Monitor};
 use self::worker::{Caller, Message, Setup};
 use crate::flow::{self, ErrorKind, Feed, FlowError, Inlet, Outlet};
-use crate::picture::Lags;
+use crate::lags::Lags;
 use crate::schema::{ROOT, Schema};
 use crate::system::StaticSystem;
 

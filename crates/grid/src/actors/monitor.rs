@@ -95,7 +95,7 @@ impl Monitor {
     /// The watermarks of the actors that have worked, and the lags of the pipelines that feed the flow.
     pub fn gauges(&self) -> Gauges {
         let watermarks = self.gauges.iter().flat_map(|(_, gauge)| lock(gauge).watermarks.clone()).collect();
-        Gauges { watermarks, sources: self.feed.lags().all(), ..Gauges::default() }
+        Gauges::of(watermarks, self.feed.lags().all())
     }
 
     /// The load of each actor, the outermost first.

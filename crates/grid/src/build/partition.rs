@@ -99,7 +99,7 @@ impl Builder {
         if count != groups {
             self.0.borrow_mut().faults.push(Fault { path: whole.clone(), problem: Problem::GroupCount(groups) });
         }
-        let group = |number| self.inner_at(KeyGroup { whole: &whole, number, count }.to_string(), &mut wire);
+        let group = |number| self.inner_at(KeyGroup::new(&whole, number, count).to_string(), &mut wire);
         Partitioned { groups: (0..count).map(group).collect() }
     }
 }

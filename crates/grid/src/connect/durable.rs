@@ -13,7 +13,7 @@ use super::writer::{DELIVERIES_MAX, Writer};
 use super::{Blocking, Checkpoint, ConnectError, Pipeline, Source};
 use crate::Signals;
 use crate::hosts::{Deliveries, Feeder, Milestone};
-use crate::picture::LagEntry;
+use crate::lags::LagEntry;
 
 /// The feeder's position.
 #[derive(Serialize, Deserialize)]

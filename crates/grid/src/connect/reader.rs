@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::pauses::{Notice, Pauses};
 use super::{Batch, Blocking, ConnectError, Source};
-use crate::picture::LagEntry;
+use crate::lags::LagEntry;
 use crate::time::{Progress, Time};
 use crate::{Port, Signals, StaticSystem};
 

@@ -15,7 +15,7 @@ use super::error::{Failed, FlowError};
 use super::sampler::Sampler;
 use super::shared::Shared;
 use super::weights::BATCH_BYTES;
-use crate::picture::LagEntry;
+use crate::lags::LagEntry;
 use crate::signals::{FOREIGN_PORT, Port, Signals};
 use crate::value::Value;
 

@@ -55,7 +55,7 @@ use self::shared::Shared;
 pub(crate) use self::weights::weigh_as;
 #[cfg(feature = "hosts")]
 pub(crate) use self::weights::weigh_plain;
-use crate::picture::Lags;
+use crate::lags::Lags;
 use crate::signals::Signals;
 use crate::system::StaticSystem;
 

@@ -201,8 +201,10 @@ impl Host {
     /// The watermarks of the subsystems on this host, and the lags of the pipelines that use its feeders or its inlet.
     pub fn gauges(&self) -> Gauges {
         let watermarks = lock(&self.post.watermarks).values().flatten().cloned().collect();
-        let unfinished = lock(&self.post.unfinished_pipelines).clone();
-        Gauges { watermarks, sources: self.post.lags.all(), running: self.post.lags.names(), unfinished }
+        let mut gauges = Gauges::of(watermarks, self.post.lags.all());
+        gauges.running = self.post.lags.names();
+        gauges.unfinished = lock(&self.post.unfinished_pipelines).clone();
+        gauges
     }
 
     /// What is wrong with the subsystems of all hosts, as far as this one has heard. Only those that are

@@ -20,8 +20,9 @@ use super::retry::Retry;
 use super::troubles::{Problem, Troubles};
 use crate::Descriptor;
 use crate::deployment::{BuildId, Discards, Layout};
+use crate::lags::Lags;
 use crate::lock;
-use crate::picture::{Lags, Watermark};
+use crate::picture::Watermark;
 use crate::system::StaticSystem;
 
 /// The names under which a node takes messages for its host, and frames.

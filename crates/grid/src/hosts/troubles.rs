@@ -34,9 +34,12 @@ impl Problem {
 
     pub(super) fn of(&self, subsystem: &str) -> Trouble {
         let cut = |text: &String| text.chars().take(TEXT_CHARS_MAX).collect();
-        let message = cut(&self.message);
-        let signal = self.signal.as_ref().map(cut);
-        Trouble { subsystem: subsystem.to_owned(), kind: self.kind, message, signal, is_stuck: false }
+        let mut trouble = Trouble::default();
+        trouble.subsystem = subsystem.to_owned();
+        trouble.kind = self.kind;
+        trouble.message = cut(&self.message);
+        trouble.signal = self.signal.as_ref().map(cut);
+        trouble
     }
 }
 
@@ -109,8 +112,11 @@ impl Troubles {
         let now = Instant::now();
         own.iter_mut().filter(|((name, _), _)| is_held(name)).for_each(|(_, entry)| entry.last_held = now);
         own.retain(|_, entry| now - entry.last_held < LINGER);
-        let report =
-            |it: &Entry| Trouble { is_stuck: it.stuck_from.is_some_and(|from| from <= now), ..it.trouble.clone() };
+        let report = |entry: &Entry| {
+            let mut trouble = entry.trouble.clone();
+            trouble.is_stuck = entry.stuck_from.is_some_and(|from| from <= now);
+            trouble
+        };
         own.values().map(report).collect()
     }
 }

@@ -213,7 +213,9 @@ impl ClockState {
 
 impl Gauged for ClockState {
     fn gauge(&self) -> Watermark {
-        Watermark { outliers: Some(self.outliers.as_ref().map_or(0, |it| it.total)), ..self.frontier.gauge() }
+        let mut gauge = self.frontier.gauge();
+        gauge.outliers = Some(self.outliers.as_ref().map_or(0, |it| it.total));
+        gauge
     }
 }
 

@@ -156,7 +156,9 @@ impl Frontier {
 
 impl Gauged for Frontier {
     fn gauge(&self) -> Watermark {
-        let waits_for = self.slowest().filter(|_| !self.has_ended()).map(|(_, input)| input);
-        Watermark { waits_for, is_idle: self.is_idle(), ..Watermark::at(self.watermark) }
+        let mut gauge = Watermark::at(self.watermark);
+        gauge.waits_for = self.slowest().filter(|_| !self.has_ended()).map(|(_, input)| input);
+        gauge.is_idle = self.is_idle();
+        gauge
     }
 }

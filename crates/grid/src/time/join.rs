@@ -314,7 +314,7 @@ fn meet<T, U>(
 
 impl<K: Ord + Clone, L, R> Gauged for JoinState<K, L, R> {
     fn gauge(&self) -> Watermark {
-        Watermark { open: Some(self.len as u64), ..Watermark::at(self.watermark) }
+        Watermark::at(self.watermark).with_open(self.len)
     }
 }
 

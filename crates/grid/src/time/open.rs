@@ -317,6 +317,6 @@ fn pop_until<K: Ord>(windows: &mut BTreeSet<(Time, K, Time)>, time: Time) -> Opt
 
 impl<K: Ord + Clone + Serialize, A: Clone> Gauged for OpenWindows<K, A> {
     fn gauge(&self) -> Watermark {
-        Watermark { open: Some(self.len() as u64), ..Watermark::at(self.watermark) }
+        Watermark::at(self.watermark).with_open(self.len())
     }
 }

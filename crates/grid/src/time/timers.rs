@@ -145,7 +145,7 @@ impl<K: Ord, S> TimerState<K, S> {
 
 impl<K: Ord, S> Gauged for TimerState<K, S> {
     fn gauge(&self) -> Watermark {
-        Watermark { open: Some(self.timers.len().max(self.states.len()) as u64), ..Watermark::at(self.watermark) }
+        Watermark::at(self.watermark).with_open(self.timers.len().max(self.states.len()))
     }
 }
 

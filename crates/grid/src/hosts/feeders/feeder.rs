@@ -19,7 +19,7 @@ use crate::engine::Machine;
 use crate::flow::{ErrorKind, Failed, FlowError};
 use crate::hosts::items::Items;
 use crate::hosts::post::Post;
-use crate::picture::LagEntry;
+use crate::lags::LagEntry;
 use crate::schema::{ROOT, UNHANDLED};
 use crate::signals::{FOREIGN_PORT, Signals};
 

@@ -37,10 +37,7 @@ pub(super) struct Panic {
 impl Part {
     pub(super) fn set_poison_policy(&mut self, policy: OnPoison) {
         self.poison.policy = policy;
-        match policy {
-            OnPoison::SetAside => self.stage.guard(&self.states.values),
-            OnPoison::Stop => self.stage.unguard(),
-        }
+        if self.sets_poison_aside() { self.stage.guard(&self.states.values) } else { self.stage.unguard() }
     }
 
     pub(super) fn sets_poison_aside(&self) -> bool {

@@ -6,8 +6,8 @@ mod text;
 
 use std::time::Duration;
 
-use quorate_grid::deployment::Keys;
-use quorate_grid::picture::Picture;
+use quorate_grid_model::deployment::Keys;
+use quorate_grid_model::picture::Picture;
 use tokio::time::sleep;
 
 use self::store::{Store, arguments, schema_in};

@@ -7,9 +7,9 @@
 use std::collections::BTreeSet;
 
 use hyper::StatusCode;
-use quorate_grid::Descriptor;
-use quorate_grid::deployment::Overview;
-use quorate_grid::schema::{Link, LinkKind, Schema};
+use quorate_grid_model::Descriptor;
+use quorate_grid_model::deployment::Overview;
+use quorate_grid_model::schema::{Link, LinkKind, Schema};
 
 use crate::reply::Refused;
 

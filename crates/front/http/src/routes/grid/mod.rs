@@ -6,8 +6,8 @@ mod store;
 
 use futures_util::future::try_join_all;
 use hyper::StatusCode;
-use quorate_grid::Descriptor;
-use quorate_grid::deployment::{Keys, Plan};
+use quorate_grid_model::Descriptor;
+use quorate_grid_model::deployment::{Keys, Plan};
 use quorate_protocol::{Access, Resource};
 use quorate_state::{KeyOperation, KeyValue, KeyVerb};
 use serde_json::{Value, json};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use quorate_grid::deployment::{Phase, Stall, Status, Subsystem, TroubleKind, subsystem_of};
-use quorate_grid::picture::{Lag, Watermark};
+use quorate_grid_model::deployment::{Phase, Stall, Status, Subsystem, TroubleKind, subsystem_of};
+use quorate_grid_model::picture::{Lag, Watermark};
 use serde_json::{Value, json};
 
 use super::store::Grid;

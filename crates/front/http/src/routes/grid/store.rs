@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use quorate_grid::deployment::{BuildId, Keys, Overview, stored_schema};
-use quorate_grid::schema::Schema;
+use quorate_grid_model::deployment::{BuildId, Keys, Overview, stored_schema};
+use quorate_grid_model::schema::Schema;
 use quorate_protocol::{Answer, Answered, Freshness, Query};
 use quorate_state::{Index, KeyEntry};
 

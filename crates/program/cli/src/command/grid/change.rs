@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_grid::Descriptor;
-use quorate_grid::deployment::{Keys, Plan, Rollout};
+use quorate_grid_model::Descriptor;
+use quorate_grid_model::deployment::{Keys, Plan, Rollout};
 use tokio::time::{sleep, timeout};
 
 use super::RETRY_PAUSE;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use quorate_api::KvPair;
 use quorate_api::client::{Client, PutCondition, Query, Write};
-use quorate_grid::deployment::{BuildId, Keys, Overview, stored_schema};
-use quorate_grid::schema::Schema;
+use quorate_grid_model::deployment::{BuildId, Keys, Overview, stored_schema};
+use quorate_grid_model::schema::Schema;
 use tokio::time::{sleep, timeout};
 
 use crate::command::output::Failure;

@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use quorate_grid::deployment::{Phase, Status, subsystem_of};
-use quorate_grid::picture::{Gauges, Lag, Watermark};
+use quorate_grid_model::deployment::{Phase, Status, subsystem_of};
+use quorate_grid_model::picture::{Gauges, Lag, Watermark};
 
 use super::store::Grid;
 use crate::command::output::{Failure, columns, print_block};

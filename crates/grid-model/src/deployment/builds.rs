@@ -1,7 +1,5 @@
 //! What distinguishes two builds of a system, and whether their hosts can work together.
 
-#![cfg_attr(not(feature = "hosts"), expect(dead_code, reason = "only hosts compare builds in detail"))]
-
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 use std::str::FromStr;
@@ -13,8 +11,8 @@ use crate::schema::{Contact, KeyGroup, Link, Role, Schema, State};
 
 /// A hash of the contacts, states and links of a system, written as 16 hexadecimal digits.
 ///
-/// It does not cover closures, [limits](crate::Limits), or the fields of types. If a closure changes what it sends to a
-/// different subsystem, change the [label](crate::Contact::labelled) of its link too. Then hosts know that the two
+/// It does not cover closures, limits (`Limits`), or the fields of types. If a closure changes what it sends to a
+/// different subsystem, change the label (`Contact::labelled`) of its link too. Then hosts know that the two
 /// builds can't repeat each other's work after a death.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
@@ -122,11 +120,13 @@ fn hash(description: &[Item<'_>]) -> u64 {
 }
 
 /// A hash of what runs in one subsystem.
-pub(crate) fn shape(layout: &Layout, subsystem: usize) -> u64 {
+#[doc(hidden)]
+pub fn shape(layout: &Layout, subsystem: usize) -> u64 {
     hash(&describe(layout.schema(), |system| layout.around(system) == subsystem))
 }
 
-pub(crate) fn first_difference(ours: &Schema, theirs: &Schema) -> String {
+#[doc(hidden)]
+pub fn first_difference(ours: &Schema, theirs: &Schema) -> String {
     let [ours, theirs] = [ours, theirs].map(|schema| describe(schema, |_| true));
     let same = ours.iter().zip(&theirs).take_while(|(ours, theirs)| ours.to_string() == theirs.to_string()).count();
     let [ours, theirs] = [&ours, &theirs].map(|lines| lines.get(same).map_or("nothing".to_owned(), Item::to_string));
@@ -134,7 +134,8 @@ pub(crate) fn first_difference(ours: &Schema, theirs: &Schema) -> String {
 }
 
 /// Why a subsystem of one build can't call a subsystem of the other. Anything inside a subsystem may differ.
-pub(crate) fn obstacles(old: &Layout, new: &Layout) -> Vec<String> {
+#[doc(hidden)]
+pub fn obstacles(old: &Layout, new: &Layout) -> Vec<String> {
     let mut obstacles = Vec::new();
     if old.schema() == new.schema() {
         return obstacles;

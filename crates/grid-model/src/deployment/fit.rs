@@ -10,7 +10,8 @@ use crate::schema::{KeyGroup, ROOT, Role};
 const PATHS_LISTED_MAX: usize = 20;
 
 /// The error has a line for each reason why the system can't be deployed.
-pub(crate) fn check_marks(layout: &Layout) -> Result<(), String> {
+#[doc(hidden)]
+pub fn check_marks(layout: &Layout) -> Result<(), String> {
     if !layout.subsystems.contains(&ROOT) {
         return Err("/: its inputs and outputs must be marked with `crosses`".into());
     }
@@ -30,7 +31,8 @@ pub(crate) fn check_marks(layout: &Layout) -> Result<(), String> {
 }
 
 /// The error has a line for each reason why the descriptor does not fit.
-pub(crate) fn check(layout: &Layout, descriptor: &Descriptor) -> Result<(), String> {
+#[doc(hidden)]
+pub fn check(layout: &Layout, descriptor: &Descriptor) -> Result<(), String> {
     check_marks(layout)?;
     let build = BuildId::of(layout.schema());
     let mut problems = Vec::new();

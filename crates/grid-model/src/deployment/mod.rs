@@ -25,11 +25,11 @@ mod text;
 mod trouble;
 
 pub use self::builds::{BuildId, NotABuildId};
-#[cfg(feature = "hosts")]
-pub(crate) use self::builds::{first_difference, obstacles, shape};
+#[doc(hidden)]
+pub use self::builds::{first_difference, obstacles, shape};
 pub use self::change::stored_schema;
-#[cfg(feature = "hosts")]
-pub(crate) use self::descriptor::instance_name;
+#[doc(hidden)]
+pub use self::descriptor::instance_name;
 pub use self::descriptor::{INSTANCES_MAX, OnDeath, Place, Spread, subsystem_of};
 pub use self::keys::Keys;
 #[allow(deprecated, reason = "programs use it")]
@@ -37,14 +37,14 @@ pub use self::legacy::Descriptor;
 pub use self::overview::Overview;
 pub use self::plan::{Plan, PlanError, Rollout, StateChange, SubsystemChange};
 pub use self::policy::{OnDivergence, OnPoison};
-#[cfg(feature = "consul")]
-pub(crate) use self::status::Steady;
+#[doc(hidden)]
+pub use self::status::Steady;
 pub use self::status::{Load, Phase, Refusal, Status};
 pub use self::subsystems::{Stall, Subsystem};
 pub use self::text::ParseError;
 pub use self::trouble::{Trouble, TroubleKind};
-#[cfg(feature = "hosts")]
-pub(crate) use self::{
+#[doc(hidden)]
+pub use self::{
     discards::Discards,
     fit::{check, check_marks},
     layout::Layout,

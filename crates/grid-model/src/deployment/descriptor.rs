@@ -144,7 +144,7 @@ impl Descriptor {
         self
     }
 
-    /// Divides the key groups of a [partitioned](crate::Contact::partition) system evenly among these hosts. Name a
+    /// Divides the key groups of a partitioned (`Contact::partition`) system evenly among these hosts. Name a
     /// host twice to give it two shares.
     ///
     /// To repartition while it runs, apply a descriptor with a different list: groups then move with their states.
@@ -187,7 +187,8 @@ impl Descriptor {
         self
     }
 
-    pub(crate) fn discards(&self) -> Discards {
+    #[doc(hidden)]
+    pub fn discards(&self) -> Discards {
         Discards(self.discard.iter().cloned().collect())
     }
 
@@ -245,7 +246,8 @@ pub(super) fn instances_of<'a>(places: &'a Places, path: &'a str) -> impl Iterat
 }
 
 /// No path has a bracket.
-pub(crate) fn instance_name(path: &str, number: usize) -> String {
+#[doc(hidden)]
+pub fn instance_name(path: &str, number: usize) -> String {
     if number == 0 { path.to_owned() } else { format!("{path}[{number}]") }
 }
 

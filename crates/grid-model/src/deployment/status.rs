@@ -56,11 +56,14 @@ pub(super) struct Report<S> {
 
 /// Since when a host has reported the same, apart from figures.
 #[derive(Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct Steady {
+#[doc(hidden)]
+pub struct Steady {
     /// In milliseconds since the Unix epoch.
-    pub(crate) since_ms: u64,
+    #[doc(hidden)]
+    pub since_ms: u64,
     /// How many hosts it has known in that time.
-    pub(crate) hosts: usize,
+    #[doc(hidden)]
+    pub hosts: usize,
 }
 
 /// Why a host has not applied the descriptor in the key.
@@ -152,7 +155,8 @@ impl Status {
         self.into_report_since(troubles, gauges, None)
     }
 
-    pub(crate) fn into_report_since(self, troubles: &[Trouble], gauges: Gauges, steady: Option<Steady>) -> Vec<u8> {
+    #[doc(hidden)]
+    pub fn into_report_since(self, troubles: &[Trouble], gauges: Gauges, steady: Option<Steady>) -> Vec<u8> {
         let mut report = Report { status: self, troubles: troubles.to_vec(), gauges, steady };
         let json = |report: &Report<Self>| serde_json::to_vec(report).expect("a status is plain data");
         let cuts: [fn(&mut Report<Self>); 6] = [

@@ -2,11 +2,12 @@
 
 /// The paths in a descriptor's `discard`.
 #[derive(Clone, Default)]
-pub(crate) struct Discards(pub(super) Vec<String>);
+#[doc(hidden)]
+pub struct Discards(pub(super) Vec<String>);
 
 impl Discards {
     /// Whether it lists this state or subsystem, or a system around it. `/count` stands for all its key groups.
-    pub(crate) fn covers(&self, path: &str) -> bool {
+    pub fn covers(&self, path: &str) -> bool {
         self.0.iter().any(|listed| {
             let mut names = path.split('/');
             listed.trim_end_matches('/').split('/').all(|listed| {

@@ -190,18 +190,21 @@ impl Schema {
     }
 
     /// The paths of these contacts, with arrows between them.
-    pub(crate) fn way(&self, contacts: &[usize]) -> String {
+    #[doc(hidden)]
+    pub fn way(&self, contacts: &[usize]) -> String {
         contacts.iter().map(|contact| self.contacts[*contact].path.as_str()).collect::<Vec<_>>().join(" -> ")
     }
 }
 
 /// The path of an item of the system at `system`.
-pub(crate) fn path_in(system: &str, name: &str) -> String {
+#[doc(hidden)]
+pub fn path_in(system: &str, name: &str) -> String {
     format!("{}/{name}", system.trim_end_matches('/'))
 }
 
 /// The name of a type without module paths, which change when code moves.
-pub(crate) fn type_name<T>() -> String {
+#[doc(hidden)]
+pub fn type_name<T>() -> String {
     without_module_paths(std::any::type_name::<T>())
 }
 
@@ -211,7 +214,8 @@ fn without_module_paths(name: &str) -> String {
 }
 
 /// The first cycle that a walk from these contacts finds. Its first contact is also its last.
-pub(crate) fn find_cycle(successors: &[Vec<usize>], starts: impl IntoIterator<Item = usize>) -> Option<Vec<usize>> {
+#[doc(hidden)]
+pub fn find_cycle(successors: &[Vec<usize>], starts: impl IntoIterator<Item = usize>) -> Option<Vec<usize>> {
     // The successors that have been tried. A contact that has been left has tried all, and leads to no cycle.
     let mut tried = vec![0; successors.len()];
     let mut is_on_way = vec![false; successors.len()];

@@ -11,7 +11,7 @@ pub enum OnPoison {
     #[default]
     Stop,
     /// The link's state goes back to what it was before the signal. The signal comes out as an
-    /// [error](crate::Signals::errors) that quotes it, and all others go on. As with `try_map`, what other links have
+    /// error (`Signals::errors`) that quotes it, and all others go on. As with `try_map`, what other links have
     /// done stays done, so make changes that belong together in one link.
     ///
     /// This costs a clone of each signal at each link, and a second copy of each state. To undo a change, the links of

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::lag::Lag;
-use crate::value::Time;
 
 /// One reading of the watermarks and the sources of a running system. Unlike [`Counters`](super::Counters), these
 /// outlast a move or a restart.
@@ -19,19 +18,21 @@ pub struct Gauges {
     pub sources: BTreeMap<String, Lag>,
     /// The pipelines that run on a host.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) running: BTreeSet<String>,
+    #[doc(hidden)]
+    pub running: BTreeSet<String>,
     /// The pipelines with a feeder that have started and not ended. The host of the outermost system knows them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) unfinished: BTreeSet<String>,
+    #[doc(hidden)]
+    pub unfinished: BTreeSet<String>,
 }
 
-/// Where one verb is in [event time](crate::time).
+/// Where one verb is in event time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
 pub struct Watermark {
     /// `None` before the first watermark, and after the stream has ended.
-    pub time: Option<Time>,
+    pub time: Option<i64>,
     /// Whether the stream has ended.
     pub has_ended: bool,
     /// Whether all partitions of a clock, or both sides of a merge, are idle.
@@ -42,18 +43,24 @@ pub struct Watermark {
     /// How many windows, timers or events of a join it keeps.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open: Option<u64>,
-    /// How many events a clock has doubted, because they were [too far ahead](crate::time::Clock::jump_max).
+    /// How many events a clock has doubted, because they were too far ahead (`time::Clock::jump_max`).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outliers: Option<u64>,
 }
 
 impl Watermark {
-    pub(crate) fn at(time: Time) -> Self {
+    #[doc(hidden)]
+    pub fn at(time: i64) -> Self {
         Self {
-            time: Some(time).filter(|it| ![Time::MIN, Time::MAX].contains(it)),
-            has_ended: time == Time::MAX,
+            time: Some(time).filter(|it| ![i64::MIN, i64::MAX].contains(it)),
+            has_ended: time == i64::MAX,
             ..Self::default()
         }
+    }
+
+    #[doc(hidden)]
+    pub fn with_open(self, open: usize) -> Self {
+        Self { open: Some(open as u64), ..self }
     }
 
     /// `ended`, `idle` or `active`.
@@ -67,6 +74,11 @@ impl Watermark {
 }
 
 impl Gauges {
+    #[doc(hidden)]
+    pub fn of(watermarks: BTreeMap<String, Watermark>, sources: BTreeMap<String, Lag>) -> Self {
+        Self { watermarks, sources, ..Self::default() }
+    }
+
     /// Whether it has nothing about event time or pipelines.
     pub fn is_empty(&self) -> bool {
         self.watermarks.is_empty() && self.sources.is_empty() && self.running.is_empty() && self.unfinished.is_empty()

@@ -27,8 +27,6 @@ mod dot;
 mod drawing;
 mod gauges;
 mod lag;
-#[cfg(feature = "actors")]
-mod lags;
 mod layout;
 mod mermaid;
 mod prometheus;
@@ -39,8 +37,6 @@ pub use self::counters::{ContactCounters, Counters, SystemCounters};
 use self::drawing::Drawing;
 pub use self::gauges::{Gauges, Watermark};
 pub use self::lag::Lag;
-#[cfg(feature = "actors")]
-pub(crate) use self::lags::{LagEntry, Lags};
 use crate::schema::{Invalid, Schema};
 
 /// How many levels of inner systems a picture can open. The writers recurse once for each.

@@ -113,7 +113,7 @@ pub enum StateChange {
 /// The new descriptor would be refused. The text has a line for each reason.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the descriptor can't be applied:\n{0}")]
-pub struct PlanError(pub(crate) String);
+pub struct PlanError(#[doc(hidden)] pub String);
 
 /// A build with its descriptor.
 type Deployment<'a> = (&'a Layout, &'a Descriptor);

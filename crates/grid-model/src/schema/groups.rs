@@ -8,7 +8,7 @@ use std::fmt;
 /// How many key groups a partitioned system may have. Its caller keeps a session with each.
 pub const GROUPS_MAX: usize = 64;
 
-/// One of the inner systems that a [partitioned](crate::Builder::partitioned) system consists of. It prints its path.
+/// One of the inner systems that a partitioned (`Builder::partitioned`) system consists of. It prints its path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct KeyGroup<'a> {
@@ -21,6 +21,11 @@ pub struct KeyGroup<'a> {
 }
 
 impl<'a> KeyGroup<'a> {
+    #[doc(hidden)]
+    pub fn new(whole: &'a str, number: usize, count: usize) -> Self {
+        Self { whole, number, count }
+    }
+
     /// `None` unless this is the path of a key group, such as `/count@2of8`.
     pub fn at(path: &'a str) -> Option<Self> {
         let (whole, suffix) = path.rsplit_once('@')?;
@@ -31,8 +36,8 @@ impl<'a> KeyGroup<'a> {
     }
 
     /// The innermost key group that a path is, or lies in.
-    #[cfg(feature = "hosts")]
-    pub(crate) fn around(path: &'a str) -> Option<Self> {
+    #[doc(hidden)]
+    pub fn around(path: &'a str) -> Option<Self> {
         let at = path.rfind('@')?;
         Self::at(&path[..path[at..].find('/').map_or(path.len(), |len| at + len)])
     }
@@ -40,7 +45,8 @@ impl<'a> KeyGroup<'a> {
     /// Which of so many hosts runs it. Their shares differ by one group at most, and a host that is added at the end
     /// gets its share without any move between the others.
     #[cfg(feature = "deployment")]
-    pub(crate) fn host(self, hosts: usize) -> usize {
+    #[doc(hidden)]
+    pub fn host(self, hosts: usize) -> usize {
         let share = |hosts: usize, host: usize| (self.count + hosts - 1 - host) / hosts;
         // Hosts are added one by one. Each takes the last groups of those that now have more than their share.
         let mut host = 0;

@@ -4,16 +4,17 @@ use std::collections::BTreeSet;
 
 use crate::schema::{KeyGroup, ROOT, Role, Schema, UNHANDLED};
 
-pub(crate) struct Layout {
+#[doc(hidden)]
+pub struct Layout {
     schema: Schema,
     /// The systems whose boundaries cross. Each comes before those in it.
-    pub(crate) subsystems: Vec<usize>,
+    pub subsystems: Vec<usize>,
     /// For each system, the subsystem that it runs in.
     around: Vec<usize>,
 }
 
 impl Layout {
-    pub(crate) fn new(schema: &Schema) -> Self {
+    pub fn new(schema: &Schema) -> Self {
         let subsystems = BTreeSet::from_iter(schema.contacts.iter().filter(|it| it.crosses).map(|it| it.system));
         let mut around = Vec::with_capacity(schema.systems.len());
         for (position, system) in schema.systems.iter().enumerate() {
@@ -23,59 +24,58 @@ impl Layout {
         Self { schema: schema.clone(), subsystems: subsystems.into_iter().collect(), around }
     }
 
-    pub(crate) fn schema(&self) -> &Schema {
+    pub fn schema(&self) -> &Schema {
         &self.schema
     }
 
-    pub(crate) fn path(&self, subsystem: usize) -> &str {
+    pub fn path(&self, subsystem: usize) -> &str {
         &self.schema.systems[subsystem].path
     }
 
-    pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
+    pub fn paths(&self) -> impl Iterator<Item = &str> {
         self.subsystems.iter().map(|subsystem| self.path(*subsystem))
     }
 
     /// The subsystem with this path.
-    pub(crate) fn subsystem(&self, path: &str) -> Option<usize> {
+    pub fn subsystem(&self, path: &str) -> Option<usize> {
         self.subsystems.iter().copied().find(|it| self.path(*it) == path)
     }
 
     /// The first key group of each partitioned system whose groups are subsystems.
-    pub(crate) fn partitioned(&self) -> impl Iterator<Item = KeyGroup<'_>> {
+    pub fn partitioned(&self) -> impl Iterator<Item = KeyGroup<'_>> {
         self.paths().filter_map(KeyGroup::at).filter(|group| group.number == 0)
     }
 
     /// Whether a descriptor can give this path a place.
-    pub(crate) fn can_place(&self, path: &str) -> bool {
+    pub fn can_place(&self, path: &str) -> bool {
         self.subsystem(path).is_some() || self.partitioned().any(|group| group.whole == path)
     }
 
     /// The subsystem that a system runs in.
-    pub(crate) fn around(&self, system: usize) -> usize {
+    pub fn around(&self, system: usize) -> usize {
         self.around[system]
     }
 
     /// The subsystem that calls this one.
-    pub(crate) fn caller(&self, subsystem: usize) -> Option<usize> {
+    pub fn caller(&self, subsystem: usize) -> Option<usize> {
         self.schema.systems[subsystem].parent.map(|parent| self.around(parent))
     }
 
-    pub(crate) fn callees(&self, subsystem: usize) -> impl Iterator<Item = usize> {
+    pub fn callees(&self, subsystem: usize) -> impl Iterator<Item = usize> {
         self.subsystems.iter().copied().filter(move |it| self.caller(*it) == Some(subsystem))
     }
 
-    pub(crate) fn states(&self, subsystem: usize) -> impl Iterator<Item = usize> {
+    pub fn states(&self, subsystem: usize) -> impl Iterator<Item = usize> {
         (0..self.schema.states.len()).filter(move |it| self.around(self.schema.states[*it].system) == subsystem)
     }
 
     /// Whether a system has states, or any in it has.
-    #[cfg(feature = "hosts")]
-    pub(crate) fn has_states_within(&self, system: usize) -> bool {
+    pub fn has_states_within(&self, system: usize) -> bool {
         self.schema.states.iter().any(|state| self.schema.outwards(state.system).any(|it| it == system))
     }
 
     /// Why a subsystem can't have several instances. Those of a subsystem in it would have several callers.
-    pub(crate) fn why_single(&self, subsystem: usize) -> Option<String> {
+    pub fn why_single(&self, subsystem: usize) -> Option<String> {
         if let Some(group) = self.schema.outwards(subsystem).find_map(|it| KeyGroup::at(self.path(it))) {
             return Some(format!("it is part of the partitioned system {}", group.whole));
         }
@@ -85,12 +85,12 @@ impl Layout {
     }
 
     /// The contacts that a call to a subsystem can be on. One that could not be encoded is an error.
-    pub(crate) fn inputs(&self, subsystem: usize) -> Vec<usize> {
+    pub fn inputs(&self, subsystem: usize) -> Vec<usize> {
         self.contacts(|system, role| system == subsystem && role == Role::Input)
     }
 
     /// The contacts that the signals of an answer can be on.
-    pub(crate) fn outputs(&self, subsystem: usize) -> Vec<usize> {
+    pub fn outputs(&self, subsystem: usize) -> Vec<usize> {
         let outer: Vec<_> = self.schema.outwards(subsystem).skip(1).collect();
         self.contacts(|system, role| match role {
             Role::Errors => outer.contains(&system),

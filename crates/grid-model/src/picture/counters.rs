@@ -47,7 +47,7 @@ pub struct ContactCounters {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SystemCounters {
-    /// How many errors its [contact for them](crate::Builder::errors) has had. The outermost system also counts those
+    /// How many errors its contact for them (`Builder::errors`) has had. The outermost system also counts those
     /// that nobody has handled.
     pub errors: u64,
     /// How many signals are waiting for it, or are being run by it.
@@ -66,7 +66,7 @@ pub struct SystemCounters {
 }
 
 impl Counters {
-    /// Names the [counts of a runner](crate::Runner::counts), which are in the order of the schema's contacts.
+    /// Names the counts of a runner (`Runner::counts`), which are in the order of the schema's contacts.
     pub fn new(schema: &Schema, counts: &[u64]) -> Self {
         let systems = schema.systems.iter().map(|system| (system.path.clone(), SystemCounters::default())).collect();
         let mut counters = Self { contacts: BTreeMap::new(), systems };

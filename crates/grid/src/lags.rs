@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 
 use tokio::time::Instant;
 
-use super::lag::Lag;
 use crate::lock;
+use crate::picture::Lag;
 
 /// A failover of a journal or a broker takes less.
 const STALL_SECONDS_MIN: u64 = 60;
@@ -25,10 +25,10 @@ struct Entry {
 impl Entry {
     fn reading(&self) -> Option<Lag> {
         let waited = self.last_read.into_iter().chain(self.commit).map(|since| since.elapsed().as_secs()).max();
-        match waited.filter(|seconds| *seconds >= STALL_SECONDS_MIN) {
-            None => self.lag,
-            stalled_seconds => Some(Lag { stalled_seconds, ..self.lag.unwrap_or_default() }),
-        }
+        let Some(seconds) = waited.filter(|seconds| *seconds >= STALL_SECONDS_MIN) else { return self.lag };
+        let mut lag = self.lag.unwrap_or_default();
+        lag.stalled_seconds = Some(seconds);
+        Some(lag)
     }
 }
 
