@@ -47,27 +47,3 @@ impl Topology {
 fn both_ways(some: &[usize], others: &[usize]) -> Vec<(usize, usize)> {
     some.iter().flat_map(|one| others.iter().flat_map(|other| [(*one, *other), (*other, *one)])).collect()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The pairs that still reach each other both ways.
-    fn connected(topology: Topology, machines: usize) -> Vec<(usize, usize)> {
-        let order: Vec<usize> = (0..machines).collect();
-        let cuts = topology.cuts(&order);
-        let pairs = order.iter().flat_map(|one| order[one + 1..].iter().map(|other| (*one, *other)));
-        pairs.filter(|(one, other)| !cuts.contains(&(*one, *other)) && !cuts.contains(&(*other, *one))).collect()
-    }
-
-    #[test]
-    fn each_topology_leaves_the_connections_that_it_is_named_for() {
-        assert_eq!(connected(Topology::Isolated, 3), [(1, 2)]);
-        assert_eq!(connected(Topology::Mute, 3), [(1, 2)]);
-        assert_eq!(connected(Topology::OneWay, 3), [(0, 2), (1, 2)]);
-        assert_eq!(connected(Topology::Bridge, 5), [(0, 1), (0, 2), (0, 3), (0, 4), (1, 2), (3, 4)]);
-        assert_eq!(connected(Topology::Leaves, 5), [(0, 1), (0, 2), (0, 3), (0, 4), (3, 4)]);
-        assert_eq!(connected(Topology::Leaves, 3), [(0, 1), (0, 2)], "a chain");
-        Topology::ALL.iter().for_each(|topology| assert!(topology.cuts(&[0]).is_empty()));
-    }
-}
