@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_archive::structs::{check_fields, node_fields, query_fields, service_fields};
+use quorate_archive::structs::{Wire as _, node_fields};
 use quorate_archive::{ArchiveError, ArchiveReader, Next, releases};
 use quorate_mesh::remote::{Release, unknown_in_entry};
 use quorate_protocol::migration::{Kind, Overview};
@@ -264,9 +264,9 @@ fn dropped_by_consul(record: &Record, release: Release) -> Option<Found> {
 fn newer_fields(record: &Record, release @ [major, minor, _]: Release) -> Vec<(String, String)> {
     let (kind, name, table, fields) = match record {
         Record::Node(node) => ("Node", &node.name, releases::NODE, node_fields(node, "")),
-        Record::Service(service) => ("Service", &service.name, releases::SERVICE, service_fields(service)),
-        Record::Check(check) => ("Check", &check.id, releases::CHECK, check_fields(check)),
-        Record::Query(query) => ("PreparedQuery", &query.name, releases::QUERY, query_fields(query)),
+        Record::Service(service) => ("Service", &service.name, releases::SERVICE, service.write()),
+        Record::Check(check) => ("Check", &check.id, releases::CHECK, check.write()),
+        Record::Query(query) => ("PreparedQuery", &query.name, releases::QUERY, query.write()),
         Record::Config(entry) => {
             let path = match quorate_mesh::Entry::from_json(entry.body.as_bytes()) {
                 Ok(parsed) => unknown_in_entry(&parsed, release),

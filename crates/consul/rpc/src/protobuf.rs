@@ -34,14 +34,6 @@ const FIXED_32: u64 = 5;
 
 const NS_PER_SECOND: i64 = 1_000_000_000;
 
-/// Whether the Go struct of a message has this field, directly or in a struct that it embeds.
-pub(crate) fn has_field(schema: Schema, wanted: &[u8]) -> bool {
-    schema.iter().any(|(_, name, of)| match of {
-        Type::Embedded(inner) => has_field(inner, wanted),
-        _ => name.as_bytes() == wanted,
-    })
-}
-
 /// A message of texts, each with its number.
 pub(crate) fn encode_texts(fields: &[(u64, &str)]) -> Vec<u8> {
     let mut out = Vec::new();

@@ -6,9 +6,11 @@ use std::collections::BTreeSet;
 use quorate_base::msgpack::Value;
 use quorate_state::{AclEntry, Record, State};
 
-use crate::entry::{self, check_fields, node_fields, service_fields};
+use crate::entry;
 use crate::json::{field, given, put};
 use crate::kind::Kind;
+use crate::tables::node_fields;
+use crate::wire::Wire as _;
 
 /// The most fields that are reported. The archive chooses their names.
 const FIELDS_MAX: usize = 100;
@@ -60,8 +62,8 @@ impl Audit {
         for record in records {
             let (name, original, fields) = match record {
                 Record::Node(node) => ("Node", entry, node_fields(node, "")),
-                Record::Service(service) => ("Service", field(entry, "Service"), service_fields(service)),
-                Record::Check(check) => ("Check", field(entry, "Check"), check_fields(check)),
+                Record::Service(service) => ("Service", field(entry, "Service"), service.write()),
+                Record::Check(check) => ("Check", field(entry, "Check"), check.write()),
                 Record::Key(..)
                 | Record::Session(_)
                 | Record::Autopilot(_)

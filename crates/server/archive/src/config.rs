@@ -9,8 +9,9 @@ use quorate_state::{CONFIG_BYTES_MAX, ConfigEntry, Index, Record, fold};
 use serde_json::json;
 
 use crate::acl::Unfit;
-use crate::json::{field, put, put_struct, text_map};
+use crate::json::{field, put, put_struct};
 use crate::kind::Kind;
+use crate::wire::Wire as _;
 
 const INTENTIONS: &str = "service-intentions";
 
@@ -75,7 +76,7 @@ impl OldIntentions {
             "LegacyID": text("ID"),
             "Type": text("SourceType"),
             "Description": text("Description"),
-            "LegacyMeta": text_map(field(entry, "Meta")),
+            "LegacyMeta": BTreeMap::<String, String>::read(field(entry, "Meta")),
         });
         let times = [("LegacyCreateTime", "CreatedAt"), ("LegacyUpdateTime", "UpdatedAt")];
         let name = text("DestinationName");

@@ -1,10 +1,7 @@
 //! Between JSON and the values of an archive.
 
-use std::collections::BTreeMap;
-
 use quorate_base::msgpack::{Value, put_map, put_text};
 pub use quorate_mesh::archived::put;
-use quorate_state::Stamp;
 use serde_json::Value as Json;
 
 /// Floats represent every integer up to this one.
@@ -36,15 +33,6 @@ pub(crate) fn settings_to_json(value: &Value<'_>) -> Json {
         Value::Map(pairs) => pairs.iter().map(|(name, value)| (name.text(), settings_to_json(value))).collect(),
         scalar => to_json(scalar),
     }
-}
-
-pub fn text_map(value: &Value<'_>) -> BTreeMap<String, String> {
-    value.fields().map(|(name, value)| (String::from_utf8_lossy(name).into_owned(), value.text())).collect()
-}
-
-/// The indexes at which an entry was created and last modified.
-pub(crate) fn stamp(of: &Value<'_>) -> Stamp {
-    Stamp { created: field(of, "CreateIndex").unsigned(), modified: field(of, "ModifyIndex").unsigned() }
 }
 
 /// A field of a struct, unless it is absent or nil.

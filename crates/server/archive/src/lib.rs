@@ -28,12 +28,14 @@ mod extras;
 mod gunzip;
 mod json;
 mod kind;
-mod prepared;
+mod part;
 mod reader;
 pub mod releases;
 mod service_ca;
 pub mod structs;
+mod tables;
 mod time;
+mod wire;
 mod writer;
 
 pub use container::Meta;

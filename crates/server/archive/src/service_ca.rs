@@ -12,11 +12,32 @@ use crate::acl::Unfit;
 use crate::json::{field, put, put_struct, to_json};
 use crate::kind::Kind;
 use crate::time;
+use crate::wire::{Struct, Wire, never, nil_if_empty, tables};
 
 const NS_PER_MS: i64 = 1_000_000;
 
 /// How many bytes of roots are restored, which is enough for hundreds. They must fit into one log entry.
 const ROOTS_BYTES_MAX: usize = 1 << 20;
+
+tables! {
+    ServiceRoot {
+        "ID" => id;
+        "Name" => name;
+        "SerialNumber" => serial_number;
+        "SigningKeyID" => signing_key_id;
+        "ExternalTrustDomain" => external_trust_domain;
+        "NotBefore" => not_before_ms, read read_time_ms, write never;
+        "NotAfter" => not_after_ms, read read_time_ms, write never;
+        "RootCert" => certificate;
+        "IntermediateCerts" => intermediates, write nil_if_empty;
+        "Active" => is_active;
+        "RotatedOutAt" => rotated_out_ms, read read_time_ms, write never;
+        "PrivateKeyType" => key_type;
+        "PrivateKeyBits" => key_bits;
+        "CreateIndex" => create_index;
+        "ModifyIndex" => modify_index;
+    }
+}
 
 /// Appends all entries of the CA. `last_index` is that of the state.
 pub(crate) fn write(out: &mut Vec<u8>, ca: &ServiceCa, last_index: Index) {
@@ -52,31 +73,13 @@ fn write_root(out: &mut Vec<u8>, root: &ServiceRoot) {
     put_root(out, root);
 }
 
-/// The fields of a root, except for its times.
-pub fn root_fields(root: &ServiceRoot) -> Json {
-    json!({
-        "ID": root.id,
-        "Name": root.name,
-        "SerialNumber": root.serial_number,
-        "SigningKeyID": root.signing_key_id,
-        "ExternalTrustDomain": root.external_trust_domain,
-        "RootCert": root.certificate,
-        "IntermediateCerts": Some(&root.intermediates).filter(|all| !all.is_empty()),
-        "Active": root.is_active,
-        "PrivateKeyType": root.key_type,
-        "PrivateKeyBits": root.key_bits,
-        "CreateIndex": root.create_index,
-        "ModifyIndex": root.modify_index,
-    })
-}
-
-/// Writes a root of the CA.
+/// Writes a root of the CA, with its times.
 pub fn put_root(out: &mut Vec<u8>, root: &ServiceRoot) {
     let times =
         [("NotBefore", root.not_before_ms), ("NotAfter", root.not_after_ms), ("RotatedOutAt", root.rotated_out_ms)];
     let bytes = |ms: u64| time::bytes(i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(NS_PER_MS));
     let times: Vec<_> = times.into_iter().filter(|(_, ms)| *ms > 0).map(|(name, ms)| (name, bytes(ms))).collect();
-    put_struct(out, &root_fields(root), &times);
+    put_struct(out, &root.write(), &times);
 }
 
 /// The id under which Consul looks for the key of a configuration. If it finds none, it makes a new root.
@@ -106,7 +109,7 @@ pub(crate) struct CaReader {
 impl CaReader {
     /// Takes a root, which has this many bytes.
     pub(crate) fn add_root(&mut self, entry: &Value<'_>, bytes: usize) -> Result<(), Unfit> {
-        let root = read_root(entry);
+        let root = ServiceRoot::read(entry);
         self.roots_bytes += bytes;
         let is_needed = root.is_active && self.active_root().is_none();
         if self.roots_bytes > ROOTS_BYTES_MAX && !is_needed {
@@ -153,29 +156,8 @@ pub fn read_ca_config(entry: &Value<'_>) -> Option<ServiceCaConfig> {
     })
 }
 
-/// Reads a root of the CA.
-pub fn read_root(entry: &Value<'_>) -> ServiceRoot {
-    let text = |name| field(entry, name).text();
-    let number = |name| field(entry, name).unsigned();
-    let time_ms = |name| {
-        let ns = time::read(field(entry, name).bytes()).ok().flatten().unwrap_or(0);
-        u64::try_from(ns / NS_PER_MS).unwrap_or(0)
-    };
-    ServiceRoot {
-        id: text("ID"),
-        name: text("Name"),
-        serial_number: number("SerialNumber"),
-        signing_key_id: text("SigningKeyID"),
-        external_trust_domain: text("ExternalTrustDomain"),
-        not_before_ms: time_ms("NotBefore"),
-        not_after_ms: time_ms("NotAfter"),
-        certificate: text("RootCert"),
-        intermediates: field(entry, "IntermediateCerts").texts(),
-        is_active: field(entry, "Active").is_true(),
-        rotated_out_ms: time_ms("RotatedOutAt"),
-        key_type: text("PrivateKeyType"),
-        key_bits: number("PrivateKeyBits").try_into().unwrap_or(0),
-        create_index: number("CreateIndex"),
-        modify_index: number("ModifyIndex"),
-    }
+/// 0 if there is none.
+fn read_time_ms(value: &Value<'_>) -> u64 {
+    let ns = time::read(value.bytes()).ok().flatten().unwrap_or(0);
+    u64::try_from(ns / NS_PER_MS).unwrap_or(0)
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_archive::structs::{coordinate_fields, field, read_coordinate};
+use quorate_archive::structs::{Wire as _, field, read_coordinate};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Answer, FederationReply, Reply};
 use quorate_state::{NodeCoordinate, Response};
@@ -49,7 +49,7 @@ pub(crate) async fn wan_coordinates(call: &Call) -> Result<Reply, Error> {
 
 /// Hands a coordinate to the leader, which commits it with its next batch.
 pub(crate) async fn report_coordinate(call: &Call, report: &NodeCoordinate) -> Result<Reply, Error> {
-    call.read("Coordinate.Update", Fields::new().with_all(&coordinate_fields(report))).await.map(|_| Reply::Done)
+    call.read("Coordinate.Update", Fields::new().with_all(&report.write())).await.map(|_| Reply::Done)
 }
 
 pub(super) async fn update(call: &Call, updates: &[NodeCoordinate]) -> Result<Response, Error> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_archive::structs::{field, read_check, read_node, read_service, read_service_fields};
+use quorate_archive::structs::{Struct as _, Wire as _, field};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Instance, NodeEntries, Tags};
 use quorate_state::{Check, Node, Service, Stamp};
@@ -13,15 +13,15 @@ pub(super) fn list<'v, 'a>(of: &'v Value<'a>, name: &str) -> std::slice::Iter<'v
 }
 
 pub(super) fn node(value: &Value<'_>) -> Arc<Node> {
-    Arc::new(read_node(value))
+    Arc::new(Node::read(value))
 }
 
 pub(super) fn service(node: &Node, value: &Value<'_>) -> Arc<Service> {
-    Arc::new(Service { node: node.name.clone(), ..read_service(value) })
+    Arc::new(Service { node: node.name.clone(), ..Service::read(value) })
 }
 
 pub(super) fn check(value: &Value<'_>) -> Arc<Check> {
-    Arc::new(read_check(value))
+    Arc::new(Check::read(value))
 }
 
 /// An instance with its node and its checks.
@@ -33,12 +33,13 @@ pub(super) fn instance(value: &Value<'_>) -> Instance {
 
 /// A node and an instance in one struct. The indices are those of the instance, and its other fields have a prefix.
 pub(super) fn flat_instance(value: &Value<'_>) -> (Arc<Node>, Arc<Service>) {
-    let node = read_node(value);
-    let mut fields = value.fields().filter_map(|(name, value)| match name {
-        b"ServiceName" => Some((&b"Service"[..], value)),
-        _ => Some((name.strip_prefix(b"Service")?, value)),
-    });
-    let service = Service { node: node.name.clone(), stamp: node.stamp, ..read_service_fields(&mut fields) };
+    let node = Node::read(value);
+    let mut service = Service { node: node.name.clone(), stamp: node.stamp, ..Service::default() };
+    for (name, value) in value.fields() {
+        if let Some(own) = name.strip_prefix(b"Service") {
+            service.read_field(if own == b"Name" { b"Service" } else { own }, value);
+        }
+    }
     (Arc::new(Node { stamp: Stamp::default(), ..node }), Arc::new(service))
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_archive::structs::{autopilot_fields, field, read_autopilot, read_time};
+use quorate_archive::structs::{Wire as _, field, read_time};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{
     Answer, Consistency, FederationReply, Govern, Heartbeat, LogId, NodeId, Placement, Progress, ReadError, Refusal,
@@ -126,12 +126,12 @@ pub(crate) async fn govern(call: &Call, change: &Govern) -> Result<Reply, Error>
 
 pub(super) fn autopilot() -> Read {
     Read::new("Operator.AutopilotGetConfiguration", |result| {
-        Ok(Answer::Autopilot(Some(Arc::new(read_autopilot(result)))))
+        Ok(Answer::Autopilot(Some(Arc::new(Autopilot::read(result)))))
     })
 }
 
 pub(super) async fn set_autopilot(call: &Call, autopilot: &Autopilot, index: Option<Index>) -> Result<Response, Error> {
-    let mut config = autopilot_fields(autopilot);
+    let mut config = autopilot.write();
     config["ModifyIndex"] = index.into();
     let arguments = Fields::new().with("Config", config).with("CAS", index.is_some());
     let returned = call.write("Operator.AutopilotSetConfiguration", arguments).await?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_archive::structs::{field, query_fields, read_query};
+use quorate_archive::structs::{Wire as _, field, read_query};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Answer, Answered, Ask, Consistency, Execute, Execution, Freshness, Indexed, Refusal, Reply};
 use quorate_state::{Failover, PreparedQuery, Response, parse_id};
@@ -113,7 +113,7 @@ pub(super) async fn delete(call: &Call, id: Uuid) -> Result<Response, Error> {
 }
 
 fn checked(call: &Call, query: &PreparedQuery) -> Result<Json, Refusal> {
-    releases::checked(&releases::QUERY, query_fields(query), call.version()).map_err(Refusal::rejected)
+    releases::checked(&releases::QUERY, query.write(), call.version()).map_err(Refusal::rejected)
 }
 
 async fn apply(call: &Call, verb: &str, query: Json) -> Result<Uuid, Error> {

@@ -1,6 +1,6 @@
 //! Writes to the catalog.
 
-use quorate_archive::structs::{check_fields, node_fields, service_fields};
+use quorate_archive::structs::{Wire as _, node_fields};
 use quorate_protocol::InvalidRequest;
 use quorate_state::{Check, Deregistration, Node, Refusal, Registration, Response, Service};
 use serde_json::{Value as Json, json};
@@ -59,11 +59,11 @@ pub(super) fn node(call: &Call, node: &Node) -> Result<Json, InvalidRequest> {
 }
 
 pub(super) fn service(call: &Call, service: &Service) -> Result<Json, InvalidRequest> {
-    releases::checked(&releases::SERVICE, to_write(service_fields(service)), call.version())
+    releases::checked(&releases::SERVICE, to_write(service.write()), call.version())
 }
 
 pub(super) fn check(call: &Call, check: &Check) -> Result<Json, InvalidRequest> {
-    releases::checked(&releases::CHECK, to_write(check_fields(check)), call.version())
+    releases::checked(&releases::CHECK, to_write(check.write()), call.version())
 }
 
 /// An entry without its indices, and without empty lists and maps. Consul's agents send nil for those, and the servers

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_archive::structs::{read_session, session_fields, session_id};
+use quorate_archive::structs::{Wire as _, read_session, session_id};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Answer, Reply};
 use quorate_state::{Response, Session, SessionId};
@@ -42,7 +42,7 @@ fn invalid_id() -> Error {
 
 /// Consul replaces the id with one of its own.
 pub(super) async fn create(call: &Call, session: &Session) -> Result<Response, Error> {
-    let arguments = Fields::new().with("Op", "create").with("Session", session_fields(session));
+    let arguments = Fields::new().with("Op", "create").with("Session", session.write());
     let returned = call.write("Session.Apply", arguments).await?;
     session_id(&returned.value()?).map(Response::Session).ok_or_else(invalid_id)
 }

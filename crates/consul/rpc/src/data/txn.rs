@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use quorate_archive::structs::{field, given, read_key, read_service};
+use quorate_archive::structs::{Wire, field, given, read_key};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{InvalidRequest, Refusal, Reply, Txn, TxnAnswer};
 use quorate_state::{CatalogVerb, Response, TxnError, TxnOperation, TxnResult, ValueShown};
@@ -99,6 +99,6 @@ fn read_result(result: &Value<'_>) -> Option<TxnResult> {
     // Consul has already left out the values that were not asked for.
     let key = given(result, "KV").map(read_key).map(|(key, it)| TxnResult::Key(key, Arc::new(it), ValueShown::Yes));
     key.or_else(|| given(result, "Node").map(|it| TxnResult::Node(entries::node(it))))
-        .or_else(|| given(result, "Service").map(|it| TxnResult::Service(Arc::new(read_service(it)))))
+        .or_else(|| given(result, "Service").map(|it| TxnResult::Service(Arc::new(Wire::read(it)))))
         .or_else(|| given(result, "Check").map(|it| TxnResult::Check(entries::check(it))))
 }

@@ -3,7 +3,7 @@
 //! An agent compares its own entries with these, and registers again whatever differs. To Go, nil differs from an
 //! empty list and 1 from 1.0, so each value has the form in which agents usually hold it.
 
-use quorate_archive::structs::{check_fields, node_fields, service_fields};
+use quorate_archive::structs::{Wire as _, node_fields};
 use quorate_protocol::Instance;
 use quorate_state::{Check, Node, Service};
 use serde_json::{Value as Json, json};
@@ -15,7 +15,7 @@ pub(super) fn node(node: &Node, datacenter: &str) -> Json {
 }
 
 pub(super) fn service(service: &Service) -> Json {
-    let mut fields = service_fields(service);
+    let mut fields = service.write();
     if service.tags.is_empty() {
         fields["Tags"].take();
     }
@@ -36,7 +36,7 @@ fn to_floats(settings: &mut Json) {
 }
 
 pub(super) fn check(check: &Check) -> Json {
-    let mut fields = check_fields(check);
+    let mut fields = check.write();
     if check.service_tags.is_empty() {
         fields["ServiceTags"].take();
     }

@@ -1,6 +1,6 @@
 //! What a method is: a name, the fields that it knows, and a handler.
 
-use quorate_archive::structs::is_set;
+use quorate_archive::structs::{Struct, is_set};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{BoxFuture, Refusal};
 
@@ -24,6 +24,9 @@ const COMMON_FIELDS: [&str; 14] = [
     "AllowNotModifiedResponse",
 ];
 
+/// The fields that archives have, but the calls of Consul 1.13 don't. They are refused like unknown ones.
+const NEWER_FIELDS: [&str; 7] = ["Locality", "Ports", "AI", "Peer", "TemplatedPolicies", "TokenNameFormat", "BindVars"];
+
 pub(crate) struct Method {
     pub(crate) name: &'static str,
     /// The other fields that the handler reads, or that Consul ignores too.
@@ -46,7 +49,7 @@ pub(crate) use methods;
 impl Method {
     /// Refuses arguments of which the handler would ignore a part.
     pub(super) fn check(&self, arguments: &Value<'_>) -> Result<(), Refusal> {
-        let is_known = |name: &[u8]| self.fields.iter().chain(&COMMON_FIELDS).any(|it| it.as_bytes() == name);
+        let is_known = |name: &[u8]| is_among(self.fields, name) || is_among(&COMMON_FIELDS, name);
         match arguments {
             // Some structs encode themselves, as bytes.
             Value::Map(_) | Value::Bytes(_) | Value::Nil => only_known(arguments, &is_known),
@@ -57,7 +60,16 @@ impl Method {
 
 /// Refuses a struct in which any other field is set.
 pub(crate) fn only_fields(of: &Value<'_>, known: &[&str]) -> Result<(), Refusal> {
-    only_known(of, &|name| known.iter().any(|it| it.as_bytes() == name))
+    only_known(of, &|name| is_among(known, name))
+}
+
+/// Refuses a record in which a field is set that is neither in the table of `T` nor among `others`.
+pub(crate) fn only_fields_of<T: Struct>(record: &Value<'_>, others: &[&str]) -> Result<(), Refusal> {
+    only_known(record, &|name| (T::has(name) && !is_among(&NEWER_FIELDS, name)) || is_among(others, name))
+}
+
+fn is_among(names: &[&str], name: &[u8]) -> bool {
+    names.iter().any(|it| it.as_bytes() == name)
 }
 
 /// A copy of a struct in which one field has this value.
@@ -67,7 +79,7 @@ pub(crate) fn with_field<'a>(of: &Value<'a>, name: &'static str, value: Value<'a
 }
 
 /// Refuses a struct in which an unknown field is set.
-pub(crate) fn only_known(of: &Value<'_>, is_known: &dyn Fn(&[u8]) -> bool) -> Result<(), Refusal> {
+fn only_known(of: &Value<'_>, is_known: &dyn Fn(&[u8]) -> bool) -> Result<(), Refusal> {
     let Some((name, _)) = of.fields().find(|(name, value)| is_set(value) && !is_known(name)) else { return Ok(()) };
     Err(Refusal::UnknownField(String::from_utf8_lossy(name).into_owned()))
 }

@@ -1,6 +1,4 @@
 //! The messages of a subscription, by the numbers that Consul 1.13 gives their fields.
-//!
-//! The nodes, services and checks here also say which fields a registration or a transaction may set.
 
 use crate::protobuf::Schema;
 use crate::protobuf::Type::{Duration, Embedded, Flag, Map, Message, Number, Repeated, Struct, Text, Wrapped};
@@ -35,7 +33,7 @@ const INSTANCE: Schema =
 
 const STAMP: Schema = &[(1, "CreateIndex", Number), (2, "ModifyIndex", Number)];
 
-pub(super) const NODE: Schema = &[
+const NODE: Schema = &[
     (1, "ID", Text),
     (2, "Node", Text),
     (3, "Address", Text),
@@ -45,7 +43,7 @@ pub(super) const NODE: Schema = &[
     (7, "RaftIndex", Embedded(STAMP)),
 ];
 
-pub(super) const SERVICE: Schema = &[
+const SERVICE: Schema = &[
     (1, "Kind", Text),
     (2, "ID", Text),
     (3, "Service", Text),
@@ -100,7 +98,7 @@ const EXPOSED_PATH: Schema = &[
     (5, "ParsedFromCheck", Flag),
 ];
 
-pub(super) const CHECK: Schema = &[
+const CHECK: Schema = &[
     (1, "Node", Text),
     (2, "CheckID", Text),
     (3, "Name", Text),

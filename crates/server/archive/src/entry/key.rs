@@ -1,12 +1,14 @@
-//! A key with its entry.
+//! A key with its entry. It has no table: keys and values are bytes, and there are too many for a detour through JSON.
 
 use quorate_base::msgpack::{Value, put_map, put_text, put_unsigned};
-use quorate_state::{Key, KeyEntry, Stamp};
+use quorate_state::{Key, KeyEntry};
 
-use super::session::session_id;
-use super::stamp::read_stamp;
+use crate::kind::Kind;
+use crate::tables::session_id;
+use crate::wire::Struct as _;
 
-pub(super) fn write_key_fields(out: &mut Vec<u8>, key: &Key, entry: &KeyEntry) {
+pub(super) fn write_key(out: &mut Vec<u8>, kind: Kind, key: &Key, entry: &KeyEntry) {
+    out.push(kind.number());
     put_map(out, 7);
     put_text(out, b"Key");
     put_text(out, key.as_bytes());
@@ -29,7 +31,7 @@ pub(super) fn write_key_fields(out: &mut Vec<u8>, key: &Key, entry: &KeyEntry) {
 /// Reads a key with its entry.
 pub fn read_key(entry: &Value<'_>) -> (Key, KeyEntry) {
     let mut key = Key::from("");
-    let mut read = KeyEntry { value: [].into(), flags: 0, session: None, lock_index: 0, stamp: Stamp::default() };
+    let mut read = KeyEntry::default();
     for (name, value) in entry.fields() {
         match name {
             b"Key" => key = value.bytes().into(),
@@ -37,7 +39,7 @@ pub fn read_key(entry: &Value<'_>) -> (Key, KeyEntry) {
             b"Flags" => read.flags = value.unsigned(),
             b"Session" => read.session = session_id(value),
             b"LockIndex" => read.lock_index = value.unsigned(),
-            _ => read_stamp(name, value, &mut read.stamp),
+            _ => _ = read.stamp.read_field(name, value),
         }
     }
     (key, read)

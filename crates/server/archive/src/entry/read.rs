@@ -3,20 +3,18 @@
 use std::sync::Arc;
 
 use quorate_base::msgpack::Value;
-use quorate_state::{Index, Record, Service, Stamp};
+use quorate_state::{Autopilot, Check, Index, Node, Record, Service, Stamp};
 
-use super::autopilot::read_autopilot;
-use super::catalog::{read_check, read_node, read_service};
-use super::coordinate::read_coordinate;
 use super::key::read_key;
-use super::session::read_session;
 use super::virtual_ip;
 use crate::acl::Unfit;
 use crate::config::{self, OldIntentions};
 use crate::json::given;
 use crate::kind::Kind;
 use crate::service_ca::CaReader;
-use crate::{acl, documents, prepared};
+use crate::tables::{read_coordinate, read_query, read_session};
+use crate::wire::Wire as _;
+use crate::{acl, documents};
 
 /// The description of entries that were imported from other clusters.
 const OF_PEERS: &str = "nodes, services and checks of peered clusters";
@@ -63,8 +61,8 @@ impl EntryReader {
                 records.extend(read.map(|coordinate| Record::Coordinate(Arc::new(coordinate))));
                 return entry.items().iter().find_map(foreign).map_or(Ok(()), |what| Err(Unfit::LeftOut(what)));
             }
-            Kind::AUTOPILOT => records.push(Record::Autopilot(Arc::new(read_autopilot(entry)))),
-            Kind::QUERY => records.extend(prepared::read(entry).map(|query| Record::Query(Arc::new(query)))),
+            Kind::AUTOPILOT => records.push(Record::Autopilot(Arc::new(Autopilot::read(entry)))),
+            Kind::QUERY => records.extend(read_query(entry).map(|query| Record::Query(Arc::new(query)))),
             Kind::CONFIG_ENTRY => records.push(config::read(&mut self.config, entry.bytes())?),
             Kind::OLD_INTENTION => self.old_intentions.add(entry)?,
             Kind::VIRTUAL_IP => records.extend(virtual_ip::read(entry)),
@@ -80,9 +78,9 @@ impl EntryReader {
     }
 
     fn read_registration(&mut self, entry: &Value<'_>, records: &mut Vec<Record>) {
-        let mut node = read_node(entry);
-        let service = given(entry, "Service").map(read_service);
-        let check = given(entry, "Check").map(read_check);
+        let mut node = Node::read(entry);
+        let service = given(entry, "Service").map(Service::read);
+        let check = given(entry, "Check").map(Check::read);
         let name = node.name.clone();
         if name != self.last_node {
             self.last_node.clone_from(&name);

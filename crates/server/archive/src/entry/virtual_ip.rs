@@ -7,8 +7,9 @@ use quorate_base::msgpack::Value;
 use quorate_state::{Record, VIRTUAL_NETWORK, VirtualIp};
 use serde_json::{Value as Json, json};
 
-use crate::json::{field, given, put, put_struct, stamp};
+use crate::json::{field, given, put, put_struct};
 use crate::kind::Kind;
+use crate::wire::Wire;
 
 /// The marks without which Consul gives out no virtual IPs, until its leader has checked all servers.
 const MARKS: [&str; 2] = ["virtual-ips", "virtual-ips-term-gateway"];
@@ -19,7 +20,7 @@ pub(super) fn read(entry: &Value<'_>) -> Option<Record> {
     let service = field(given(service, "ServiceName").unwrap_or(service), "Name").text();
     let address = Ipv4Addr::from_bits(VIRTUAL_NETWORK.to_bits().checked_add(offset(entry)?)?).into();
     let manual = field(entry, "ManualIPs").items().iter().filter_map(|it| it.text().parse().ok()).collect();
-    Some(Record::VirtualIp(Arc::new(VirtualIp { service, address, manual, stamp: stamp(entry) })))
+    Some(Record::VirtualIp(Arc::new(VirtualIp { service, address, manual, stamp: Wire::read(entry) })))
 }
 
 /// Consul's other free addresses were released, and are not used again here.

@@ -1,55 +1,40 @@
 //! Which entry each record becomes.
 
-use quorate_state::{Key, KeyEntry, Node, Record, Stamp, State};
+use quorate_state::{KeyEntry, Node, Record, Stamp, State};
 use serde_json::{Value as Json, json};
 
-use super::autopilot::autopilot_fields;
-use super::catalog::{check_fields, node_fields, service_fields};
-use super::coordinate::coordinate_fields;
-use super::key::write_key_fields;
-use super::session::session_fields;
+use super::key::write_key;
 use super::virtual_ip;
 use crate::json::put;
 use crate::kind::Kind;
-use crate::{acl, config, documents, prepared, service_ca};
+use crate::tables::node_fields;
+use crate::wire::Wire as _;
+use crate::{acl, config, documents, service_ca};
 
 /// Appends the entry for a record, if Consul's state has such a thing.
 pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacenter: &str) {
     match record {
-        Record::Key(key, entry) => write_key(out, key, entry),
+        Record::Key(key, entry) => write_key(out, Kind::KEY, key, entry),
         Record::Tombstone(key, index) => {
             let entry = KeyEntry { stamp: Stamp { created: 0, modified: *index }, ..KeyEntry::default() };
-            out.push(Kind::TOMBSTONE.number());
-            write_key_fields(out, key, &entry);
+            write_key(out, Kind::TOMBSTONE, key, &entry);
         }
         Record::Node(node) => write_registration(out, node, datacenter, None),
         Record::Service(service) => {
             if let Some(node) = state.node(&service.node) {
-                write_registration(out, node, datacenter, Some(("Service", service_fields(service))));
+                write_registration(out, node, datacenter, Some(("Service", service.write())));
             }
         }
         Record::Check(check) => {
             if let Some(node) = state.node(&check.node) {
-                write_registration(out, node, datacenter, Some(("Check", check_fields(check))));
+                write_registration(out, node, datacenter, Some(("Check", check.write())));
             }
         }
-        Record::Session(session) => {
-            out.push(Kind::SESSION.number());
-            put(out, &session_fields(session));
-        }
+        Record::Session(session) => put_entry(out, Kind::SESSION, &session.write()),
         // Consul has a list there, because its log entries have one.
-        Record::Coordinate(coordinate) => {
-            out.push(Kind::COORDINATES.number());
-            put(out, &json!([coordinate_fields(coordinate)]));
-        }
-        Record::Autopilot(autopilot) => {
-            out.push(Kind::AUTOPILOT.number());
-            put(out, &autopilot_fields(autopilot));
-        }
-        Record::Query(query) => {
-            out.push(Kind::QUERY.number());
-            put(out, &prepared::fields(query));
-        }
+        Record::Coordinate(coordinate) => put_entry(out, Kind::COORDINATES, &json!([coordinate.write()])),
+        Record::Autopilot(autopilot) => put_entry(out, Kind::AUTOPILOT, &autopilot.write()),
+        Record::Query(query) => put_entry(out, Kind::QUERY, &query.write()),
         Record::Acl(entry) => acl::write(out, entry),
         Record::AclBootstrap(index) => acl::write_bootstrap(out, *index),
         Record::Document(key, content) => documents::write(out, key, content, state.documents_changed()),
@@ -72,10 +57,9 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
     }
 }
 
-/// There are many keys, so they are written without a detour through JSON.
-fn write_key(out: &mut Vec<u8>, key: &Key, entry: &KeyEntry) {
-    out.push(Kind::KEY.number());
-    write_key_fields(out, key, entry);
+fn put_entry(out: &mut Vec<u8>, kind: Kind, value: &Json) {
+    out.push(kind.number());
+    put(out, value);
 }
 
 /// Writes a node, alone or with one of its services or checks.
@@ -84,6 +68,5 @@ fn write_registration(out: &mut Vec<u8>, node: &Node, datacenter: &str, part: Op
     if let Some((name, part)) = part {
         fields[name] = part;
     }
-    out.push(Kind::REGISTRATION.number());
-    put(out, &fields);
+    put_entry(out, Kind::REGISTRATION, &fields);
 }

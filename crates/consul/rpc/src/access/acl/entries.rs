@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use quorate_archive::structs::{
-    acl_fields, field, read_method, read_policy, read_role, read_rule, read_token, time_bytes,
+    Wire as _, acl_fields, field, read_policy, read_role, read_rule, read_token, time_bytes,
 };
 use quorate_base::msgpack::Value;
 use quorate_protocol::Refusal;
-use quorate_state::{AclEntry, Grants, Link};
+use quorate_state::{AclEntry, AuthMethod, Grants, Link};
 use serde_json::{Value as Json, json};
 use uuid::Uuid;
 
@@ -49,7 +49,7 @@ impl Kind {
                 AclEntry::Role(role.into())
             }),
             Self::Policy => read_policy(entry).map(|policy| AclEntry::Policy(policy.into())),
-            Self::AuthMethod => Some(AclEntry::AuthMethod(read_method(entry).into())),
+            Self::AuthMethod => Some(AclEntry::AuthMethod(AuthMethod::read(entry).into())),
             Self::BindingRule => read_rule(entry).map(|rule| AclEntry::BindingRule(rule.into())),
         };
         read.ok_or_else(|| Error::malformed("an ACL entry has an invalid id or time"))

@@ -1,6 +1,6 @@
 //! The CA's roots and configuration, and the certificates of services.
 
-use quorate_archive::structs::{field, read_ca_config, read_root};
+use quorate_archive::structs::{Wire, field, read_ca_config};
 use quorate_base::msgpack::Value;
 use quorate_ca::SigningRequest;
 use quorate_protocol::{
@@ -32,7 +32,7 @@ pub(super) fn read_roots(result: &Value<'_>) -> ServiceRoots {
     let trust_domain = field(result, "TrustDomain").text();
     ServiceRoots {
         cluster_id: trust_domain.strip_suffix(".consul").unwrap_or(&trust_domain).to_owned(),
-        roots: field(result, "Roots").items().iter().map(read_root).collect(),
+        roots: Wire::read(field(result, "Roots")),
     }
 }
 

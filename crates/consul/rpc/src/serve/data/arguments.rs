@@ -1,6 +1,6 @@
 //! The arguments that several methods have.
 
-use quorate_archive::structs::{field, text_map};
+use quorate_archive::structs::{Wire, field};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{FilterText, NODE_META_MAX, NodeMeta, Refusal, TAGS_MAX, Tags};
 
@@ -19,7 +19,7 @@ pub(super) fn filter(arguments: &Value<'_>) -> FilterText {
 pub(super) fn node_meta(arguments: &Value<'_>) -> Result<NodeMeta, Refusal> {
     let pairs = field(arguments, "NodeMetaFilters");
     refuse_many("pairs of node metadata", pairs.fields().count(), NODE_META_MAX)?;
-    Ok(NodeMeta(text_map(pairs)))
+    Ok(NodeMeta(Wire::read(pairs)))
 }
 
 /// The tags count only with `TagFilter`: DNS sends an empty one without it. The older field has precedence.

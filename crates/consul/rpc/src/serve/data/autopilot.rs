@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_archive::structs::{autopilot_fields, field, read_autopilot, time_bytes};
+use quorate_archive::structs::{Wire as _, field, time_bytes};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{ClusterHealth, Query, Refusal, ServerHealth, calls, done};
-use quorate_state::{Operation, Response};
+use quorate_state::{Autopilot, Operation, Response};
 
 use super::results::list;
 use crate::fields::{Binary, Fields};
@@ -20,11 +20,11 @@ const NS_PER_MS: i64 = 1_000_000;
 pub(super) async fn configuration(context: &Context, _: &Value<'_>) -> Outcome {
     let answered = context.without_wait().ask(Query::Autopilot).await?;
     let autopilot = answered.content().autopilot()?.clone().unwrap_or_default();
-    Ok(Output::of(autopilot_fields(&autopilot)))
+    Ok(Output::of(autopilot.write()))
 }
 
 pub(super) async fn configure(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let wanted = read_autopilot(field(arguments, "Config"));
+    let wanted = Autopilot::read(field(arguments, "Config"));
     let index = field(arguments, "CAS").is_true().then_some(wanted.stamp.modified);
     match context.propose(Operation::SetAutopilot(wanted, index)).await? {
         Response::Flag(held) => Ok(Output::of(held)),

@@ -1,6 +1,6 @@
 //! Network coordinates.
 
-use quorate_archive::structs::{coordinate_fields, field, read_coordinate};
+use quorate_archive::structs::{Wire, field, read_coordinate};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Consistency, Query, Refusal, calls};
 use quorate_state::NodeCoordinate;
@@ -43,7 +43,7 @@ pub(super) async fn of_servers(context: &Context, _: &Value<'_>) -> Outcome {
         Fields::new()
             .with("Datacenter", datacenter)
             .with("AreaID", "wan")
-            .with("Coordinates", list(&servers, coordinate_fields))
+            .with("Coordinates", list(&servers, Wire::write))
     };
     Ok(Output::of(Vec::from_iter(all.into_iter().map(area))))
 }

@@ -1,23 +1,17 @@
 //! Prepared queries.
 
-use quorate_archive::structs::{field, query_fields, read_query};
+use quorate_archive::structs::{Wire as _, field};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Answer, Body, Caller, Execute, Proposal, Query, Refusal, Reply, calls, done};
-use quorate_state::{Operation, PreparedQuery, Refusal as StateRefusal, parse_id, quote, validate_query};
+use quorate_state::{
+    Failover, Operation, PreparedQuery, Refusal as StateRefusal, Selector, parse_id, quote, validate_query,
+};
 use uuid::Uuid;
 
 use super::results::{self, no_such_query};
 use crate::fields::Fields;
 use crate::serve::context::{Context, Outcome, Output};
-use crate::serve::method::{only_fields, with_field};
-
-const FIELDS: &[&str] = &["ID", "Name", "Session", "Token", "Template", "Service", "DNS", "CreateIndex", "ModifyIndex"];
-
-#[rustfmt::skip]
-const SELECTOR_FIELDS: &[&str] = &[
-    "Service", "Failover", "OnlyPassing", "IgnoreCheckIDs", "Near", "Tags", "NodeMeta", "ServiceMeta", "Connect",
-    "PeerName",
-];
+use crate::serve::method::only_fields_of;
 
 pub(super) async fn all(context: &Context, _: &Value<'_>) -> Outcome {
     results::ask(context, Query::AllPrepared).await
@@ -32,7 +26,7 @@ pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
 pub(super) async fn explain(context: &Context, arguments: &Value<'_>) -> Outcome {
     let name = field(arguments, "QueryIDOrName").text().into();
     let answered = context.send(calls::explain(name, context.consistency())).await?;
-    context.encode(answered, |answer| Ok(Fields::new().with("Query", query_fields(only_query(answer)?)))).await
+    context.encode(answered, |answer| Ok(Fields::new().with("Query", only_query(answer)?.write()))).await
 }
 
 fn only_query(answer: &Answer) -> Result<&PreparedQuery, Refusal> {
@@ -98,14 +92,14 @@ fn id(text: &Value<'_>) -> Result<Uuid, Refusal> {
 
 /// The query that was sent, unless it is invalid.
 fn read(sent: &Value<'_>, id: Uuid) -> Result<Box<PreparedQuery>, Refusal> {
-    only_fields(sent, FIELDS)?;
-    only_fields(field(sent, "Service"), SELECTOR_FIELDS)?;
-    only_fields(field(field(sent, "Service"), "Failover"), &["NearestN", "Datacenters", "Targets"])?;
+    only_fields_of::<PreparedQuery>(sent, &[])?;
+    only_fields_of::<Selector>(field(sent, "Service"), &[])?;
+    only_fields_of::<Failover>(field(field(sent, "Service"), "Failover"), &[])?;
+    let query = PreparedQuery { id, ..PreparedQuery::read(sent) };
     let session = field(sent, "Session").text();
-    let query = read_query(&with_field(sent, "ID", Value::Bytes(id.to_string().as_bytes())));
-    let query = query.filter(|it| it.session.is_some() || session.is_empty());
-    let query = query
-        .ok_or_else(|| Refusal::Rejected(format!("raft apply failed: {}", StateRefusal::InvalidSession(session))))?;
+    if query.session.is_none() && !session.is_empty() {
+        return Err(Refusal::Rejected(format!("raft apply failed: {}", StateRefusal::InvalidSession(session))));
+    }
     validate_query(&query)?;
     Ok(Box::new(query))
 }

@@ -1,15 +1,13 @@
 //! Writes to the catalog.
 
-use quorate_archive::structs::{field, given, read_check, read_node, read_service};
+use quorate_archive::structs::{Wire as _, field, given};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Refusal, done, validate};
-use quorate_state::{Check, Deregistration, Operation, Registration, Service};
+use quorate_state::{Check, Deregistration, Node, Operation, Registration, Service};
 
 use super::arguments::names_peer;
-use crate::protobuf::has_field;
 use crate::serve::context::{Context, Outcome, Output};
-use crate::serve::method::only_known;
-use crate::serve::schema;
+use crate::serve::method::only_fields_of;
 
 pub(super) async fn register(context: &Context, arguments: &Value<'_>) -> Outcome {
     let operation = Operation::Register(Box::new(registration(arguments)?));
@@ -23,7 +21,7 @@ pub(super) async fn deregister(context: &Context, arguments: &Value<'_>) -> Outc
 }
 
 fn registration(arguments: &Value<'_>) -> Result<Registration, Refusal> {
-    let node = read_node(arguments);
+    let node = Node::read(arguments);
     let checks = field(arguments, "Checks").items();
     validate::check_count(checks.len())?;
     if [arguments, field(arguments, "Service"), field(arguments, "Check")].into_iter().chain(checks).any(names_peer) {
@@ -38,14 +36,14 @@ fn registration(arguments: &Value<'_>) -> Result<Registration, Refusal> {
 
 pub(super) fn service(node: &str, entry: &Value<'_>) -> Result<Service, Refusal> {
     // Only the agent itself needs `LocallyRegisteredAsSidecar`.
-    only_known(entry, &|name| has_field(schema::SERVICE, name) || name == b"LocallyRegisteredAsSidecar")?;
-    Ok(Service { node: node.to_owned(), ..read_service(entry) })
+    only_fields_of::<Service>(entry, &["LocallyRegisteredAsSidecar"])?;
+    Ok(Service { node: node.to_owned(), ..Service::read(entry) })
 }
 
 /// The state copies a service's tags to its checks. A node's check must not be listed under any service.
 pub(super) fn check(entry: &Value<'_>) -> Result<Check, Refusal> {
-    only_known(entry, &|name| has_field(schema::CHECK, name))?;
-    let mut check = Check { service_tags: [].into(), ..read_check(entry) };
+    only_fields_of::<Check>(entry, &[])?;
+    let mut check = Check { service_tags: [].into(), ..Check::read(entry) };
     if check.service_id.is_empty() {
         check.service_name.clear();
     }

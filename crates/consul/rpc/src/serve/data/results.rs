@@ -1,6 +1,6 @@
 //! From the answers of queries and the responses of writes to the results of calls.
 
-use quorate_archive::structs::{coordinate_fields, query_fields, session_fields};
+use quorate_archive::structs::Wire as _;
 use quorate_base::msgpack::put_list;
 use quorate_protocol::{Answer, Answered, Execution, Instance, NodeEntries, Query, Refusal, Summary};
 use quorate_state::{Key, KeyEntry, ValueShown};
@@ -36,9 +36,9 @@ pub(super) fn usual(answer: &Answer, datacenter: &str) -> Result<Fields, Refusal
         Answer::Checks(checks) => result.with("HealthChecks", list(checks, |it| entries::check(it))),
         Answer::Health(found) => instances(found, datacenter),
         Answer::Summary(Summary::Nodes(nodes)) => result.with("Dump", list(nodes, node_entries)),
-        Answer::Sessions(sessions) => result.with("Sessions", list(sessions, |it| session_fields(it))),
-        Answer::Coordinates(found) => result.with("Coordinates", list(found, |it| coordinate_fields(it))),
-        Answer::Queries(queries) => result.with("Queries", list(queries, |it| query_fields(it))),
+        Answer::Sessions(sessions) => result.with("Sessions", list(sessions, |it| it.write())),
+        Answer::Coordinates(found) => result.with("Coordinates", list(found, |it| it.write())),
+        Answer::Queries(queries) => result.with("Queries", list(queries, |it| it.write())),
         Answer::Execution(found) => execution(found.as_ref().ok_or_else(no_such_query)?, datacenter),
         _ => return Err(Refusal::wrong_reply()),
     })

@@ -1,21 +1,15 @@
 //! Sessions.
 
-use quorate_archive::structs::{field, read_session, session_fields};
+use quorate_archive::structs::{Wire as _, field, read_session};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Query, Refusal, calls, done, unexpected, validate};
-use quorate_state::{Operation, Response, SessionId, SessionReference, quote};
+use quorate_state::{Operation, Response, Session, SessionId, SessionReference, quote};
 
 use super::arguments::required;
 use super::results::{self, list};
 use crate::fields::Fields;
 use crate::serve::context::{Context, Outcome, Output};
-use crate::serve::method::{only_fields, with_field};
-
-#[rustfmt::skip]
-const FIELDS: &[&str] = &[
-    "ID", "Name", "Node", "LockDelay", "Behavior", "TTL", "NodeChecks", "ServiceChecks", "Checks", "CreateIndex",
-    "ModifyIndex",
-];
+use crate::serve::method::{only_fields_of, with_field};
 
 pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
     results::ask(context, Query::Session(id(arguments))).await
@@ -32,7 +26,7 @@ pub(super) async fn all(context: &Context, _: &Value<'_>) -> Outcome {
 pub(super) async fn renew(context: &Context, arguments: &Value<'_>) -> Outcome {
     let Some(id) = id(arguments) else { return get(&context.without_wait(), arguments).await };
     let session = context.send(calls::renew_session(id)).await?;
-    Ok(Fields::new().with("Sessions", list(session.as_slice(), |it| session_fields(it))).into())
+    Ok(Fields::new().with("Sessions", list(session.as_slice(), |it| it.write())).into())
 }
 
 /// `None` if no session can have that id. `Session` is the older name of the field.
@@ -43,7 +37,7 @@ fn id(arguments: &Value<'_>) -> Option<SessionId> {
 
 pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
     let session = field(arguments, "Session");
-    only_fields(session, FIELDS)?;
+    only_fields_of::<Session>(session, &[])?;
     match field(arguments, "Op").bytes() {
         b"create" => create(context, session).await,
         b"destroy" => destroy(context, session).await,

@@ -1,18 +1,17 @@
 //! Transactions.
 
-use quorate_archive::structs::{field, given, read_node};
+use quorate_archive::structs::{Wire as _, field, given};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Freshness, InvalidStep, Refusal, Txn, TxnAnswer, calls, validate};
-use quorate_state::{CatalogVerb, Service, TxnError, TxnOperation, TxnResult};
+use quorate_state::{CatalogVerb, Node, Service, TxnError, TxnOperation, TxnResult};
 
 use super::arguments::refuse_many;
 use super::results::{self, list};
 use super::{keys, registration};
 use crate::fields::Fields;
-use crate::protobuf::has_field;
 use crate::serve::context::{Context, Outcome, Output, query_meta};
-use crate::serve::method::{only_fields, only_known};
-use crate::serve::{entries, schema};
+use crate::serve::entries;
+use crate::serve::method::{only_fields, only_fields_of};
 
 /// No agent of Consul sends more than 128. One of ours may be set to more, and reach us through Consul's servers.
 const STEPS_MAX: usize = 4_096;
@@ -78,8 +77,8 @@ fn step(family: &str, verb: &str, wanted: &Value<'_>) -> Result<Step, Refusal> {
             keys::operation(verb, entry).map(TxnOperation::Key)
         }
         "Node" => {
-            only_known(entry, &|name| has_field(schema::NODE, name))?;
-            validate::node_step(verb, read_node(entry))
+            only_fields_of::<Node>(entry, &["Datacenter"])?;
+            validate::node_step(verb, Node::read(entry))
         }
         "Service" => {
             let service = registration::service(&field(wanted, "Node").text(), entry)?;

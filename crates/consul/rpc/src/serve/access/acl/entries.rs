@@ -3,25 +3,16 @@
 use quorate_archive::structs::{acl_fields, acl_hash, field, time_bytes};
 use quorate_base::msgpack::Value;
 use quorate_protocol::Refusal;
-use quorate_state::{AclEntry, Link, parse_id};
+use quorate_state::{AclEntry, AuthMethod, BindingRule, Link, Policy, Role, Token, parse_id};
 use serde_json::{Value as Json, json};
 use uuid::Uuid;
 
 use crate::access::AclKind as Kind;
 use crate::fields::{Binary, Fields};
-use crate::serve::method::{only_fields, with_field};
+use crate::serve::method::{only_fields_of, with_field};
 
 /// The id of a new entry, and of a link by name.
 const NIL: &[u8] = b"00000000-0000-0000-0000-000000000000";
-
-/// The fields of all kinds. Those in the last line are for servers to set, and come back from clients that have read them.
-#[rustfmt::skip]
-const FIELDS: &[&str] = &[
-    "ID", "AccessorID", "SecretID", "Name", "Description", "Rules", "Datacenters", "Type", "Local",
-    "Policies", "Roles", "ServiceIdentities", "NodeIdentities", "ExpirationTime", "ExpirationTTL",
-    "AuthMethod", "DisplayName", "MaxTokenTTL", "TokenLocality", "Config", "Selector", "BindType", "BindName",
-    "CreateTime", "Hash", "CreateIndex", "ModifyIndex",
-];
 
 /// A whole entry.
 pub(crate) fn entry_fields(entry: &AclEntry) -> Fields {
@@ -56,7 +47,14 @@ fn link(link: &Link) -> Json {
 
 /// The entry of a write. `invalid` is the error for its id.
 pub(super) fn sent(kind: Kind, entry: &Value<'_>, invalid: &str) -> Result<AclEntry, Refusal> {
-    only_fields(entry, FIELDS)?;
+    // A hash comes back from clients that have read the entry.
+    match kind {
+        Kind::Token => only_fields_of::<Token>(entry, &["Hash", "Type", "Rules", "ExpirationTTL"]),
+        Kind::Policy => only_fields_of::<Policy>(entry, &["Hash"]),
+        Kind::Role => only_fields_of::<Role>(entry, &["Hash"]),
+        Kind::AuthMethod => only_fields_of::<AuthMethod>(entry, &["Hash"]),
+        Kind::BindingRule => only_fields_of::<BindingRule>(entry, &["Hash"]),
+    }?;
     let id = if let Kind::Token = kind { "AccessorID" } else { "ID" };
     let mut entry = with_id(entry, id).ok_or_else(|| Refusal::Rejected(invalid.to_owned()))?;
     for (name, word) in [("Policies", "policy"), ("Roles", "role")] {

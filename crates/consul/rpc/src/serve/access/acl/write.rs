@@ -1,6 +1,6 @@
 //! Changes ACL entries, and logs in and out. The leader validates the entries.
 
-use quorate_archive::structs::{field, given, text_map};
+use quorate_archive::structs::{Wire, field, given};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Access, AclRequest, Login, LoginOutcome, LoginStep, Refusal, Resource, calls};
 use quorate_state::{AclEntry, AclId, Secret, parse_id};
@@ -94,7 +94,7 @@ pub(super) async fn log_in(context: &Context, arguments: &Value<'_>) -> Outcome 
     let missing = || Refusal::Rejected("Invalid Login request: Missing auth parameters".to_owned());
     let auth = given(arguments, "Auth").ok_or_else(missing)?;
     only_fields(auth, &["AuthMethod", "BearerToken", "Meta"])?;
-    let meta = text_map(field(auth, "Meta"));
+    let meta = Wire::read(field(auth, "Meta"));
     let step = LoginStep::Bearer(Secret { exposed: field(auth, "BearerToken").text() });
     let login = Login { method: field(auth, "AuthMethod").text(), meta, step };
     match context.send(calls::log_in(login.into())).await? {

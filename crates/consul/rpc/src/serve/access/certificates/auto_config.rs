@@ -1,6 +1,6 @@
 //! Gives an agent its certificate and configuration for an intro token. The messages are protobuf in a string of bytes.
 
-use quorate_archive::structs::root_fields;
+use quorate_archive::structs::Wire as _;
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Refusal, calls};
 use quorate_state::ServiceRoot;
@@ -125,7 +125,7 @@ fn config(context: &Context, node: &str, file: &Json) -> Json {
 }
 
 fn root(root: &ServiceRoot) -> Json {
-    let mut fields = root_fields(root);
+    let mut fields = root.write();
     fields["NotBefore"] = ns(root.not_before_ms).into();
     fields["NotAfter"] = ns(root.not_after_ms).into();
     fields["RotatedOutAt"] = ns(root.rotated_out_ms).into();

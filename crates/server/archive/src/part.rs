@@ -4,28 +4,35 @@ use quorate_api::{Kept, ServiceDefinition};
 use quorate_base::duration::GoDuration;
 use quorate_base::msgpack::Value;
 use quorate_mesh::parts::{self, Schema};
-use quorate_state::{Connect, Part, Proxy};
+use quorate_state::{CheckMethod, Connect, Part, Proxy};
 use serde_json::Value as Json;
 
 use crate::json::{field, given, settings_to_json, to_json};
+use crate::wire::Wire;
 
 /// The fields of checks that are nanoseconds in Consul's structs, and may be text in JSON.
 const DURATIONS: [&str; 4] = ["Interval", "Timeout", "TTL", "DeregisterCriticalServiceAfter"];
 const SIDECAR: &str = "SidecarService";
 
-/// A part that is the same in both; nil if there is none.
-pub(super) fn kept(json: &str) -> Json {
-    quorate_json::value(json).unwrap_or_default()
+/// A part is stored as the same text as after a registration. One that is absent is nil.
+impl<T: Schema> Wire for Part<T> {
+    fn read(value: &Value<'_>) -> Self {
+        from_json(to_json(value))
+    }
+
+    fn write(&self) -> Json {
+        quorate_json::value(self.json()).unwrap_or_default()
+    }
 }
 
-pub(super) fn definition(json: &str) -> Json {
-    let mut definition = kept(json);
+pub(crate) fn write_definition(part: &Part<CheckMethod>) -> Json {
+    let mut definition = part.write();
     to_nanoseconds(&mut definition);
     definition
 }
 
-pub(super) fn connect(json: &str) -> Json {
-    let mut connect = kept(json);
+pub(crate) fn write_connect(part: &Part<Connect>) -> Json {
+    let mut connect = part.write();
     if let Some(sidecar) = connect.get_mut(SIDECAR) {
         sidecar.get_mut("Check").into_iter().for_each(to_nanoseconds);
         sidecar.get_mut("Checks").and_then(Json::as_array_mut).into_iter().flatten().for_each(to_nanoseconds);
@@ -44,23 +51,25 @@ fn to_nanoseconds(check: &mut Json) {
 }
 
 /// Whether a struct has only zero values. Most parts do, and need no detour through JSON.
-pub(super) fn is_unset(part: &Value<'_>) -> bool {
+fn is_unset(part: &Value<'_>) -> bool {
     part.fields().all(|(name, value)| match name {
         b"MeshGateway" | b"Expose" | b"TransparentProxy" | b"AccessLogs" => is_unset(value),
         _ => matches!(value, Value::Nil | Value::Bool(false) | Value::Unsigned(0) | Value::Bytes(b"")),
     })
 }
 
-/// Reads a part. It is stored as the same text as after a registration.
-pub(super) fn read_part<T: Schema>(value: &Value<'_>) -> Part<T> {
-    from_json(to_json(value))
+pub(crate) fn read_definition(value: &Value<'_>) -> Part<CheckMethod> {
+    if is_unset(value) { Part::default() } else { Part::read(value) }
 }
 
-pub(super) fn read_proxy(value: &Value<'_>) -> Part<Proxy> {
-    from_json(proxy_json(value))
+pub(crate) fn read_proxy(value: &Value<'_>) -> Part<Proxy> {
+    if is_unset(value) { Part::default() } else { from_json(proxy_json(value)) }
 }
 
-pub(super) fn read_connect(value: &Value<'_>) -> Part<Connect> {
+pub(crate) fn read_connect(value: &Value<'_>) -> Part<Connect> {
+    if is_unset(value) {
+        return Part::default();
+    }
     let mut json = to_json(value);
     if let Some(sidecar) = given(value, SIDECAR).and_then(sidecar_json) {
         json[SIDECAR] = sidecar;
