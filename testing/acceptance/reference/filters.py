@@ -1,5 +1,6 @@
 """docs/reference/filters.md."""
 
+import ast
 import json
 import re
 from urllib.parse import quote
@@ -9,7 +10,7 @@ from pages import ROOT, agree, blocks, code, read, rows, shell
 from server import Server
 
 PAGE = read("docs/reference/filters.md")
-SOURCE = read("crates/foundation/filter/src/endpoints.rs")
+SOURCE = read("crates/foundation/filter/src/endpoints.rs") + read("crates/foundation/base/src/schema/catalog.rs")
 # The heading under which the page lists each schema of the source.
 HEADINGS = {
     "AGENT_MEMBERS": "Member",
@@ -24,7 +25,7 @@ HEADINGS = {
     "SERVICE_DEFAULTS": "Service defaults",
     "UI_NODES": "Node summary",
 }
-TYPES = {"String": "string", "Int": "integer", "Bool": "boolean", "Strings": "list of strings"}
+TYPES = {"Text": "string", "Int": "integer", "Bool": "boolean", "TEXTS": "list of strings", "TEXT_MAP": "map of strings"}
 ROUTES = {
     route.replace("NAME", "web"): re.match(r"\[(.*?)\]", link)[1]
     for routes, link in rows(PAGE, "route, after `/v1/`")
@@ -60,32 +61,32 @@ def of_documented_type(kind: str) -> Selectors:
 
 
 def declared(name: str) -> Selectors:
-    """Every selector of a schema or a list of fields in the source, with its type."""
+    """Every selector of a schema or a constant in the source, with its type."""
     value = re.search(rf"(?s)(?:static|const) {name}: [^=]*=(.*?);", SOURCE)[1]
-    return parse_fields(re.findall(r"\w+|\]", re.sub(r"Schema \{\s*fields:", "", value)))
+    # Without these, a table is an expression in Python too.
+    value = re.sub(r"Schema \{\s*fields:|&|,?\s*}", "", value)
+    return selectors_of(ast.parse(f"({value})", mode="eval").body)
 
 
-def parse_fields(words: list[str]) -> Selectors:
-    """Consumes a list of fields, or the name of one."""
-    if words[0] not in ("field", "]"):
-        return declared(words.pop(0))
-    selectors = {}
-    while words.pop(0) == "field":
-        name = words.pop(0)
-        selectors |= below(name, parse_kind(words))
-    return selectors
-
-
-def parse_kind(words: list[str]) -> Selectors:
-    match words.pop(0):
-        case "Map":
-            return {"": "map"} | below(".key", parse_kind(words))
-        case "Record":
-            return below(".", parse_fields(words))
-        case "Records":
-            return {"": "list of records"} | below(".", parse_fields(words))
-        case plain:
-            return {"": TYPES[plain]}
+def selectors_of(node: ast.expr) -> Selectors:
+    match node:
+        case ast.Name(name):
+            return of_documented_type(TYPES[name]) if name in TYPES else declared(name)
+        case ast.List(fields):
+            return {name: kind for field in fields for name, kind in selectors_of(field).items()}
+        case ast.Call(ast.Attribute(field)):
+            return selectors_of(field)
+        case ast.Call(ast.Name("field"), [ast.Constant(name), shape]):
+            return below(name, selectors_of(shape))
+        case ast.Call(ast.Name("hashed" | "tagged" | "key")):
+            return {}
+        case ast.Call(ast.Name("Map"), [values]):
+            return {"": "map"} | below(".key", selectors_of(values))
+        case ast.Call(ast.Name("Record"), [fields]):
+            return below(".", selectors_of(fields))
+        case ast.Call(ast.Name("List"), [record]):
+            return {"": "list of records"} | selectors_of(record)
+    raise ValueError(ast.unparse(node))
 
 
 def filtered(server: Server, route: str, expression: str) -> tuple[int, str]:

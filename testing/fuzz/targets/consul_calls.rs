@@ -29,8 +29,10 @@ fuzz_target!(|bytes: &[u8]| {
 
 /// `auto_config` and subscriptions need TLS or HTTP/2 around them, so their decoder is called directly.
 fn check_protobuf(bytes: &[u8]) {
-    use protobuf::Type::{Flag, Message, Number, Repeated, Text};
-    const SCHEMA: protobuf::Schema = &[(1, "text", Text), (2, "parts", Repeated(&Message(&[(1, "flag", Flag), (2, "number", Number)])))];
+    use quorate_base::schema::Shape::{Bool, Int, List, Record, Text};
+    use quorate_base::schema::{Field, tagged};
+    const PART: &[Field] = &[tagged(1, "flag", Bool), tagged(2, "number", Int)];
+    const SCHEMA: &[Field] = &[tagged(1, "text", Text), tagged(2, "parts", List(&Record(PART)))];
     drop(protobuf::decode(bytes, SCHEMA));
     let text = String::from_utf8_lossy(bytes);
     assert_eq!(protobuf::decode(&protobuf::encode_texts(&[(1, &text)]), SCHEMA).unwrap()["text"], *text);

@@ -1,30 +1,9 @@
 //! As much of protobuf as `auto_config` and subscriptions need: messages to and from JSON, by a schema.
 //!
-//! Both ends are JSON already, so a field takes one line here. With `prost` it would take two, plus a conversion.
+//! Fields that a schema lacks are skipped, so it bounds the depth. docs/internals/choices.md says why this is not a library.
 
+use quorate_base::schema::{Field, OBJECT, Shape};
 use serde_json::Value as Json;
-
-/// The fields of a message, each with its number and name. Others are skipped, so the schema bounds the depth.
-pub(crate) type Schema = &'static [(u64, &'static str, Type)];
-
-pub(crate) enum Type {
-    Flag,
-    Text,
-    Message(Schema),
-    Repeated(&'static Type),
-    /// An integer or an enum.
-    Number,
-    /// A duration or a timestamp, from nanoseconds. This type and the following ones are only written.
-    Duration,
-    /// A message whose fields are those of the object around it, as with a struct that Go embeds.
-    Embedded(Schema),
-    /// A map from texts to this.
-    Map(&'static Type),
-    /// A message with this as its only field.
-    Wrapped(&'static Type),
-    /// Any JSON object, as a `google.protobuf.Struct`.
-    Struct,
-}
 
 /// The wire types, in the low three bits of a field's tag.
 const VARINT: u64 = 0;
@@ -42,30 +21,39 @@ pub(crate) fn encode_texts(fields: &[(u64, &str)]) -> Vec<u8> {
 }
 
 /// A message with those fields of an object that are not null.
-pub(crate) fn encode(message: &Json, schema: Schema) -> Vec<u8> {
+pub(crate) fn encode(message: &Json, schema: &[Field]) -> Vec<u8> {
     let mut out = Vec::new();
-    for (number, name, of) in schema {
-        put(&mut out, *number, of, if let Type::Embedded(_) = of { message } else { &message[name] });
+    for Field { tag, name, shape, .. } in schema {
+        let Some(number) = tag else { continue };
+        put(&mut out, *number, shape, if let Shape::Embedded(_) = shape { message } else { &message[name] });
     }
     out
 }
 
-fn put(out: &mut Vec<u8>, number: u64, of: &Type, value: &Json) {
+fn put(out: &mut Vec<u8>, number: u64, of: &Shape, value: &Json) {
     let signed = value.as_i64().unwrap_or_default();
     match of {
         _ if value.is_null() => {}
-        Type::Flag => put_number(out, number, (*value == true).into()),
-        Type::Number => put_number(out, number, value.as_u64().unwrap_or(signed as u64)),
-        Type::Text => put_bytes(out, number, value.as_str().unwrap_or_default().as_bytes()),
-        Type::Message(schema) | Type::Embedded(schema) => put_bytes(out, number, &encode(value, schema)),
-        Type::Repeated(of) => value.as_array().into_iter().flatten().for_each(|item| put(out, number, of, item)),
-        Type::Duration => put_message(out, number, &|out| {
+        Shape::Bool => put_number(out, number, (*value == true).into()),
+        Shape::Int => put_number(out, number, value.as_u64().unwrap_or(signed as u64)),
+        Shape::Text => put_bytes(out, number, value.as_str().unwrap_or_default().as_bytes()),
+        Shape::Record(schema) | Shape::Embedded(schema) => put_bytes(out, number, &encode(value, schema)),
+        Shape::List(of) => value.as_array().into_iter().flatten().for_each(|item| put(out, number, of, item)),
+        // Or a timestamp.
+        Shape::Duration => put_message(out, number, &|out| {
             put_number(out, 1, (signed / NS_PER_SECOND) as u64);
             put_number(out, 2, (signed % NS_PER_SECOND) as u64);
         }),
-        Type::Map(of) => put_map(out, number, value, &|out, number, value| put(out, number, of, value)),
-        Type::Wrapped(of) => put_message(out, number, &|out| put(out, 1, of, value)),
-        Type::Struct => put_message(out, number, &|out| put_map(out, 1, value, &put_any)),
+        // A `google.protobuf.Struct`.
+        &OBJECT => put_message(out, number, &|out| put_map(out, 1, value, &put_any)),
+        // A map can't hold lists, so each is the only field of a message.
+        Shape::Map(of @ Shape::List(_)) => put_map(out, number, value, &|out, number, list| {
+            if !list.is_null() {
+                put_message(out, number, &|out| put(out, 1, of, list));
+            }
+        }),
+        Shape::Map(of) => put_map(out, number, value, &|out, number, value| put(out, number, of, value)),
+        Shape::Float | Shape::Any | Shape::Sidecar => debug_assert!(false, "no message has a field like {of:?}"),
     }
 }
 
@@ -86,9 +74,9 @@ fn put_any(out: &mut Vec<u8>, number: u64, value: &Json) {
             put_varint(out, 2 << 3 | FIXED_64);
             out.extend(number.as_f64().unwrap_or_default().to_le_bytes());
         }
-        Json::String(_) => put(out, 3, &Type::Text, value),
-        Json::Bool(_) => put(out, 4, &Type::Flag, value),
-        Json::Object(_) => put(out, 5, &Type::Struct, value),
+        Json::String(_) => put(out, 3, &Shape::Text, value),
+        Json::Bool(_) => put(out, 4, &Shape::Bool, value),
+        Json::Object(_) => put(out, 5, &OBJECT, value),
         Json::Array(items) => put_message(out, 6, &|out| items.iter().for_each(|item| put_any(out, 1, item))),
     });
 }
@@ -113,18 +101,18 @@ pub(crate) fn put_bytes(out: &mut Vec<u8>, number: u64, bytes: &[u8]) {
 }
 
 /// `None` if the message is malformed.
-pub(crate) fn decode(mut bytes: &[u8], schema: Schema) -> Option<Json> {
+pub(crate) fn decode(mut bytes: &[u8], schema: &[Field]) -> Option<Json> {
     // A flag that is false is not sent.
-    let defaults = schema.iter().map(|(_, name, of)| match of {
-        Type::Flag => (*name, Json::Bool(false)),
-        Type::Repeated(_) => (*name, Json::Array(Vec::new())),
+    let defaults = schema.iter().map(|Field { name, shape, .. }| match shape {
+        Shape::Bool => (*name, Json::Bool(false)),
+        Shape::List(_) => (*name, Json::Array(Vec::new())),
         _ => (*name, Json::Null),
     });
     let mut message: Json = defaults.collect();
     while !bytes.is_empty() {
         let (tag, number, content) = take_field(&mut bytes)?;
-        let Some((_, name, of)) = schema.iter().find(|field| field.0 == tag) else { continue };
-        match (&mut message[*name], value(of, number, content)?) {
+        let Some(Field { name, shape, .. }) = schema.iter().find(|field| field.tag == Some(tag)) else { continue };
+        match (&mut message[*name], value(shape, number, content)?) {
             (Json::Array(items), item) => items.push(item),
             (field, value) => *field = value,
         }
@@ -133,10 +121,10 @@ pub(crate) fn decode(mut bytes: &[u8], schema: Schema) -> Option<Json> {
 }
 
 /// The number of the first field that a schema lacks, in a message or in one within it. Empty fields don't count.
-pub(crate) fn unknown_field(mut bytes: &[u8], schema: Schema) -> Option<u64> {
+pub(crate) fn unknown_field(mut bytes: &[u8], schema: &[Field]) -> Option<u64> {
     std::iter::from_fn(|| take_field(&mut bytes)).find_map(|(tag, number, content)| {
-        match schema.iter().find(|field| field.0 == tag) {
-            Some((_, _, Type::Message(inner))) => unknown_field(content, inner),
+        match schema.iter().find(|field| field.tag == Some(tag)).map(|field| field.shape) {
+            Some(Shape::Record(inner)) => unknown_field(content, inner),
             Some(_) => None,
             None => (number != 0 || !content.is_empty()).then_some(tag),
         }
@@ -156,14 +144,15 @@ fn take_field<'a>(bytes: &mut &'a [u8]) -> Option<(u64, u64, &'a [u8])> {
     Some((tag >> 3, number, bytes.split_off(..length)?))
 }
 
-fn value(of: &Type, number: u64, content: &[u8]) -> Option<Json> {
+fn value(of: &Shape, number: u64, content: &[u8]) -> Option<Json> {
     match of {
-        Type::Flag => Some((number != 0).into()),
-        Type::Text => str::from_utf8(content).ok().map(Json::from),
-        Type::Message(schema) => decode(content, schema),
-        Type::Repeated(item) => value(item, number, content),
-        Type::Number => Some(number.into()),
-        Type::Duration | Type::Embedded(_) | Type::Map(_) | Type::Wrapped(_) | Type::Struct => None,
+        Shape::Bool => Some((number != 0).into()),
+        Shape::Text => str::from_utf8(content).ok().map(Json::from),
+        Shape::Record(schema) => decode(content, schema),
+        Shape::List(item) => value(item, number, content),
+        Shape::Int => Some(number.into()),
+        // These are only written.
+        _ => None,
     }
 }
 
@@ -189,11 +178,12 @@ fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_base::schema::{TEXTS, tagged};
     use serde_json::json;
 
     use super::*;
 
-    const SCHEMA: Schema = &[(1, "On", Type::Flag), (2, "Names", Type::Repeated(&Type::Text))];
+    const SCHEMA: &[Field] = &[tagged(1, "On", Shape::Bool), tagged(2, "Names", TEXTS)];
 
     #[test]
     fn unknown_fields_are_skipped_and_damage_is_refused() {

@@ -25,6 +25,7 @@ pub mod panics;
 pub mod percent;
 pub mod printable;
 pub mod quote;
+pub mod schema;
 pub mod spelling;
 mod split_mix;
 pub mod strconv;

@@ -1,13 +1,14 @@
 //! Converts an [`Expression`] to a [`Predicate`] for a [`Schema`], or reports why it does not fit.
 
 use quorate_base::quote::quote;
+use quorate_base::schema::{Field, Shape};
 
+use crate::endpoints::Schema;
 use crate::error::FilterError;
 use crate::expression::{Comparison, Expression, Test};
 use crate::go_regex::{self, Pattern};
 use crate::go_text::{parse_bool, parse_int};
 use crate::predicate::{PlaceTest, Predicate, Step};
-use crate::schema::{Field, Kind, Schema};
 
 /// The most patterns in one filter. Together with the limit on the size of each, this limits what one request can make
 /// the server compile. Consul has no such limit.
@@ -58,56 +59,56 @@ impl Compiler<'_> {
     }
 
     fn comparison(&mut self, comparison: &Comparison) -> Result<Predicate, String> {
-        let (path, kind) = self.resolve(&comparison.selector)?;
-        let test = self.place_test(comparison, kind)?;
+        let (path, shape) = self.resolve(&comparison.selector)?;
+        let test = self.place_test(comparison, shape)?;
         (self.check)(comparison, &test)?;
         Ok(Predicate::Comparison { path, negated: comparison.negated, test })
     }
 
     /// Follows a selector through the schema.
-    fn resolve(&self, selector: &[Vec<u8>]) -> Result<(Vec<Step>, &'static Kind), String> {
+    fn resolve(&self, selector: &[Vec<u8>]) -> Result<(Vec<Step>, &'static Shape), String> {
         let mut path = Vec::with_capacity(selector.len());
-        let mut reached: Option<&'static Kind> = None;
+        let mut reached: Option<&'static Shape> = None;
         for (index, part) in selector.iter().enumerate() {
             let entered = match reached {
                 None => enter_field(self.schema.fields, part, &mut path),
-                Some(Kind::Record(fields)) => enter_field(fields, part, &mut path),
-                Some(Kind::Records(fields)) => {
+                Some(Shape::Record(fields)) => enter_field(fields, part, &mut path),
+                Some(Shape::List(Shape::Record(fields))) => {
                     path.push(Step::Each);
                     enter_field(fields, part, &mut path)
                 }
-                Some(Kind::Map(values)) => {
+                Some(Shape::Map(values)) => {
                     path.push(Step::Key(String::from_utf8(part.clone()).ok()));
                     Some(*values)
                 }
-                Some(Kind::String | Kind::Int | Kind::Bool | Kind::Strings) => None,
+                Some(_) => None,
             };
             let invalid = || format!("Selector {} is not valid", quoted_selector(&selector[..=index]));
             reached = Some(entered.ok_or_else(invalid)?);
         }
-        let kind = reached.ok_or_else(|| format!("Invalid selector: {}", quoted_selector(selector)))?;
-        Ok((path, kind))
+        let shape = reached.ok_or_else(|| format!("Invalid selector: {}", quoted_selector(selector)))?;
+        Ok((path, shape))
     }
 
     /// Converts the test to one for what the selector leads to.
-    fn place_test(&mut self, comparison: &Comparison, kind: &Kind) -> Result<PlaceTest, String> {
+    fn place_test(&mut self, comparison: &Comparison, shape: &Shape) -> Result<PlaceTest, String> {
         let not_converted = |value: &[u8], why: String| {
             let selector = quoted_selector(&comparison.selector);
             format!("Failed to coerce value {} for selector {selector}: {why}", quote(value))
         };
-        match (&comparison.test, kind) {
-            (Test::Equal(value), Kind::String) => Ok(PlaceTest::EqualText(value.clone())),
-            (Test::Equal(value), Kind::Int) => parse_int(value)
+        match (&comparison.test, shape) {
+            (Test::Equal(value), Shape::Text) => Ok(PlaceTest::EqualText(value.clone())),
+            (Test::Equal(value), Shape::Int) => parse_int(value)
                 .map(PlaceTest::EqualInt)
                 .map_err(|why| not_converted(value, format!("strconv.ParseInt: parsing {}: {why}", quote(value)))),
-            (Test::Equal(value), Kind::Bool) => parse_bool(value)
+            (Test::Equal(value), Shape::Bool) => parse_bool(value)
                 .map(PlaceTest::EqualBool)
                 .map_err(|why| not_converted(value, format!("strconv.ParseBool: parsing {}: {why}", quote(value)))),
-            (Test::Contains(value), Kind::String) => Ok(PlaceTest::HoldsText(value.clone())),
-            (Test::Contains(value), Kind::Strings) => Ok(PlaceTest::HasItem(value.clone())),
-            (Test::Contains(value), Kind::Map(_)) => Ok(PlaceTest::HasKey(value.clone())),
-            (Test::Matches(value), Kind::String) => self.pattern(value).map(PlaceTest::Matches),
-            (Test::Empty, Kind::Strings | Kind::Map(_) | Kind::Records(_)) => Ok(PlaceTest::Empty),
+            (Test::Contains(value), Shape::Text) => Ok(PlaceTest::HoldsText(value.clone())),
+            (Test::Contains(value), Shape::List(Shape::Text)) => Ok(PlaceTest::HasItem(value.clone())),
+            (Test::Contains(value), Shape::Map(_)) => Ok(PlaceTest::HasKey(value.clone())),
+            (Test::Matches(value), Shape::Text) => self.pattern(value).map(PlaceTest::Matches),
+            (Test::Empty, Shape::List(_) | Shape::Map(_)) => Ok(PlaceTest::Empty),
             _ => Err(format!(
                 "Invalid match operator \"{}\" for selector {}",
                 comparison.operator_name(),
@@ -129,11 +130,11 @@ impl Compiler<'_> {
     }
 }
 
-/// Adds the field with this name to a path, and returns its kind; `None` if there is no such field.
-fn enter_field(fields: &'static [Field], name: &[u8], path: &mut Vec<Step>) -> Option<&'static Kind> {
-    let field = fields.iter().find(|field| field.name.as_bytes() == name)?;
+/// Adds the field with this name to a path, and returns its shape; `None` if there is no such field.
+fn enter_field(fields: &'static [Field], name: &[u8], path: &mut Vec<Step>) -> Option<&'static Shape> {
+    let field = fields.iter().find(|field| field.is_filtered && field.name.as_bytes() == name)?;
     path.push(Step::Field(field.name));
-    Some(&field.kind)
+    Some(&field.shape)
 }
 
 /// A selector as error texts show it: its parts joined by dots, however they were written.

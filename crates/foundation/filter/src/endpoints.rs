@@ -1,10 +1,16 @@
 //! The results that filters run over, by endpoint.
 //!
-//! The names are those of Consul 1.13.9. Fields that can't be used in its filters are missing here too: indexes, check
-//! definitions, the `Config` of proxies and upstreams, and the fields of Consul Enterprise except a node's `Partition`.
+//! The names are those of Consul 1.13.9. A result's JSON has the same ones, and leaves out fields with a zero value.
 
-use crate::schema::Kind::{Bool, Int, Map, Record, Records, String, Strings};
-use crate::schema::{Field, Kind, Schema};
+use quorate_base::schema::Shape::{Bool, Int, List, Map, Record, Text};
+use quorate_base::schema::catalog::{ADDRESS, CHECK, CONNECT, INSTANCE, MESH_GATEWAY, NODE, PROXY, SERVICE, WEIGHTS};
+use quorate_base::schema::{Field, TEXT_MAP, TEXTS, field};
+
+/// The type of an endpoint's results: a record, with whose fields selectors begin.
+#[derive(Debug)]
+pub struct Schema {
+    pub(crate) fields: &'static [Field],
+}
 
 pub static CATALOG_NODES: Schema = Schema { fields: NODE };
 
@@ -21,32 +27,30 @@ pub static CATALOG_NODE: Schema = Schema { fields: SERVICE };
 pub static HEALTH_CHECKS: Schema = Schema { fields: CHECK };
 
 /// `health/service/:name` and `internal/ui/services`: one instance, with its node, service and checks.
-pub static HEALTH_SERVICE: Schema = Schema {
-    fields: &[field("Node", Record(NODE)), field("Service", Record(SERVICE)), field("Checks", Records(CHECK))],
-};
+pub static HEALTH_SERVICE: Schema = Schema { fields: INSTANCE };
 
 /// `internal/ui/nodes`: one node, with its services and checks.
 pub static UI_NODES: Schema = Schema {
     fields: &[
-        field("ID", String),
-        field("Node", String),
-        field("Partition", String),
-        field("PeerName", String),
-        field("Address", String),
-        field("TaggedAddresses", Map(&String)),
-        field("Meta", Map(&String)),
-        field("Services", Records(SERVICE)),
-        field("Checks", Records(CHECK)),
+        field("ID", Text),
+        field("Node", Text),
+        field("Partition", Text),
+        field("PeerName", Text),
+        field("Address", Text),
+        field("TaggedAddresses", TEXT_MAP),
+        field("Meta", TEXT_MAP),
+        field("Services", List(&Record(SERVICE))),
+        field("Checks", List(&Record(CHECK))),
     ],
 };
 
 /// `agent/members`: one member. 1.13.9 ignores filters here; newer versions apply them.
 pub static AGENT_MEMBERS: Schema = Schema {
     fields: &[
-        field("Name", String),
-        field("Addr", String),
+        field("Name", Text),
+        field("Addr", Text),
         field("Port", Int),
-        field("Tags", Map(&String)),
+        field("Tags", TEXT_MAP),
         field("Status", Int),
         field("ProtocolMin", Int),
         field("ProtocolMax", Int),
@@ -58,32 +62,29 @@ pub static AGENT_MEMBERS: Schema = Schema {
 };
 
 /// The selector of a binding rule, for auth methods of the types `jwt` and `oidc`: the mapped claims.
-pub static JWT_IDENTITY: Schema = Schema { fields: &[field("value", Map(&String)), field("list", Map(&Strings))] };
+pub static JWT_IDENTITY: Schema = Schema { fields: &[field("value", TEXT_MAP), field("list", Map(&TEXTS))] };
 
 /// The selector of a binding rule, for auth methods of the type `kubernetes`.
 pub static SERVICE_ACCOUNT_IDENTITY: Schema = Schema {
-    fields: &[field(
-        "serviceaccount",
-        Record(&[field("namespace", String), field("name", String), field("uid", String)]),
-    )],
+    fields: &[field("serviceaccount", Record(&[field("namespace", Text), field("name", Text), field("uid", Text)]))],
 };
 
 /// `connect/intentions`: one intention.
 pub static INTENTIONS: Schema = Schema {
     fields: &[
-        field("ID", String),
-        field("Description", String),
-        field("SourceNS", String),
-        field("SourceName", String),
-        field("DestinationNS", String),
-        field("DestinationName", String),
-        field("SourcePartition", String),
-        field("DestinationPartition", String),
-        field("SourcePeer", String),
-        field("SourceSamenessGroup", String),
-        field("SourceType", String),
-        field("Action", String),
-        field("Meta", Map(&String)),
+        field("ID", Text),
+        field("Description", Text),
+        field("SourceNS", Text),
+        field("SourceName", Text),
+        field("DestinationNS", Text),
+        field("DestinationName", Text),
+        field("SourcePartition", Text),
+        field("DestinationPartition", Text),
+        field("SourcePeer", Text),
+        field("SourceSamenessGroup", Text),
+        field("SourceType", Text),
+        field("Action", Text),
+        field("Meta", TEXT_MAP),
         field("Precedence", Int),
     ],
 };
@@ -91,136 +92,44 @@ pub static INTENTIONS: Schema = Schema {
 /// `config/service-defaults`: one entry. 1.13.9 ignores filters here; newer versions apply them.
 pub static SERVICE_DEFAULTS: Schema = Schema {
     fields: &[
-        field("Kind", String),
-        field("Name", String),
-        field("Protocol", String),
-        field("Mode", String),
-        field("MutualTLSMode", String),
-        field("ExternalSNI", String),
-        field("BalanceInboundConnections", String),
+        field("Kind", Text),
+        field("Name", Text),
+        field("Protocol", Text),
+        field("Mode", Text),
+        field("MutualTLSMode", Text),
+        field("ExternalSNI", Text),
+        field("BalanceInboundConnections", Text),
         field("MaxInboundConnections", Int),
         field("LocalConnectTimeoutMs", Int),
         field("LocalRequestTimeoutMs", Int),
-        field("MeshGateway", Record(MESH_GATEWAY)),
-        field("Destination", Record(&[field("Addresses", Strings), field("Port", Int)])),
-        field("Meta", Map(&String)),
+        MESH_GATEWAY,
+        field("Destination", Record(&[field("Addresses", TEXTS), field("Port", Int)])),
+        field("Meta", TEXT_MAP),
     ],
 };
 
 /// For checking only the syntax of a filter.
 pub static NO_FIELDS: Schema = Schema { fields: &[] };
 
-const fn field(name: &'static str, kind: Kind) -> Field {
-    Field { name, kind }
-}
-
-const NODE: &[Field] = &[
-    field("ID", String),
-    field("Node", String),
-    field("Address", String),
-    field("Datacenter", String),
-    field("Partition", String),
-    field("PeerName", String),
-    field("TaggedAddresses", Map(&String)),
-    field("Meta", Map(&String)),
-];
-
-const SERVICE: &[Field] = &[
-    field("Kind", String),
-    field("ID", String),
-    field("Service", String),
-    field("Tags", Strings),
-    field("Address", String),
-    field("TaggedAddresses", Map(&Record(SERVICE_ADDRESS))),
-    field("Meta", Map(&String)),
-    field("Port", Int),
-    field("SocketPath", String),
-    field("Weights", Record(WEIGHTS)),
-    field("EnableTagOverride", Bool),
-    field("Proxy", Record(PROXY)),
-    field("Connect", Record(CONNECT)),
-    field("PeerName", String),
-];
-
 const SERVICE_NODE: &[Field] = &[
-    field("ID", String),
-    field("Node", String),
-    field("Address", String),
-    field("Datacenter", String),
-    field("TaggedAddresses", Map(&String)),
-    field("NodeMeta", Map(&String)),
-    field("ServiceKind", String),
-    field("ServiceID", String),
-    field("ServiceName", String),
-    field("ServiceTags", Strings),
-    field("ServiceAddress", String),
-    field("ServiceTaggedAddresses", Map(&Record(SERVICE_ADDRESS))),
+    field("ID", Text),
+    field("Node", Text),
+    field("Address", Text),
+    field("Datacenter", Text),
+    field("TaggedAddresses", TEXT_MAP),
+    field("NodeMeta", TEXT_MAP),
+    field("ServiceKind", Text),
+    field("ServiceID", Text),
+    field("ServiceName", Text),
+    field("ServiceTags", TEXTS),
+    field("ServiceAddress", Text),
+    field("ServiceTaggedAddresses", Map(&Record(ADDRESS))),
     field("ServiceWeights", Record(WEIGHTS)),
-    field("ServiceMeta", Map(&String)),
+    field("ServiceMeta", TEXT_MAP),
     field("ServicePort", Int),
-    field("ServiceSocketPath", String),
+    field("ServiceSocketPath", Text),
     field("ServiceEnableTagOverride", Bool),
     field("ServiceProxy", Record(PROXY)),
     field("ServiceConnect", Record(CONNECT)),
-    field("PeerName", String),
-];
-
-const CHECK: &[Field] = &[
-    field("Node", String),
-    field("CheckID", String),
-    field("Name", String),
-    field("Status", String),
-    field("Notes", String),
-    field("Output", String),
-    field("ServiceID", String),
-    field("ServiceName", String),
-    field("ServiceTags", Strings),
-    field("Type", String),
-    field("Interval", String),
-    field("Timeout", String),
-    field("ExposedPort", Int),
-    field("PeerName", String),
-];
-
-const SERVICE_ADDRESS: &[Field] = &[field("Address", String), field("Port", Int)];
-
-const WEIGHTS: &[Field] = &[field("Passing", Int), field("Warning", Int)];
-
-const CONNECT: &[Field] = &[field("Native", Bool)];
-
-const PROXY: &[Field] = &[
-    field("DestinationServiceName", String),
-    field("DestinationServiceID", String),
-    field("LocalServiceAddress", String),
-    field("LocalServicePort", Int),
-    field("LocalServiceSocketPath", String),
-    field("Mode", String),
-    field("Upstreams", Records(UPSTREAM)),
-    field("MeshGateway", Record(MESH_GATEWAY)),
-    field("Expose", Record(&[field("Checks", Bool), field("Paths", Records(EXPOSED_PATH))])),
-    field("TransparentProxy", Record(&[field("OutboundListenerPort", Int), field("DialedDirectly", Bool)])),
-];
-
-const UPSTREAM: &[Field] = &[
-    field("DestinationType", String),
-    field("DestinationNamespace", String),
-    field("DestinationPartition", String),
-    field("DestinationPeer", String),
-    field("DestinationName", String),
-    field("Datacenter", String),
-    field("LocalBindAddress", String),
-    field("LocalBindPort", Int),
-    field("LocalBindSocketPath", String),
-    field("LocalBindSocketMode", String),
-    field("MeshGateway", Record(MESH_GATEWAY)),
-];
-
-const MESH_GATEWAY: &[Field] = &[field("Mode", String)];
-
-const EXPOSED_PATH: &[Field] = &[
-    field("ListenerPort", Int),
-    field("Path", String),
-    field("LocalPathPort", Int),
-    field("Protocol", String),
-    field("ParsedFromCheck", Bool),
+    field("PeerName", Text),
 ];

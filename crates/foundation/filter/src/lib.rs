@@ -2,7 +2,7 @@
 //!
 //! `Service.Meta["version"] == "2" and not (Checks.Status != passing)`
 //!
-//! A filter is parsed by `grammar` to an `expression`, checked against the `schema` of the endpoint's results by
+//! A filter is parsed by `grammar` to an `expression`, checked against the [`Schema`] of the endpoint's results by
 //! `compile`, and run as a `predicate` over results, which expose their fields through [`Select`]. The language, its
 //! error texts and its quirks are those of Consul 1.13.9 (go-bexpr 0.1.2):
 //!
@@ -27,7 +27,6 @@ mod go_regex;
 mod go_text;
 mod grammar;
 mod predicate;
-mod schema;
 mod select;
 mod syntax_error;
 #[cfg(test)]
@@ -35,9 +34,8 @@ mod tests;
 
 pub use endpoints::{
     AGENT_MEMBERS, CATALOG_NODE, CATALOG_NODES, CATALOG_SERVICE, HEALTH_CHECKS, HEALTH_SERVICE, INTENTIONS,
-    JWT_IDENTITY, NO_FIELDS, SERVICE_ACCOUNT_IDENTITY, SERVICE_DEFAULTS, UI_NODES,
+    JWT_IDENTITY, NO_FIELDS, SERVICE_ACCOUNT_IDENTITY, SERVICE_DEFAULTS, Schema, UI_NODES,
 };
-pub use schema::Schema;
 
 use std::sync::Arc;
 

@@ -14,10 +14,13 @@ mod reload;
 mod telemetry;
 mod tls;
 
+use quorate_base::schema::Shape::{self, Bool, Duration, Float, Int, List, Record, Text};
+use quorate_base::schema::catalog::{CHECK_DEFINITION, SERVICE};
+use quorate_base::schema::{OBJECT, TEXT_MAP, TEXTS};
+
 use self::Treatment::{NoEffect, NoEffectIf, Refused, RefusedUnless, Served, WarnedThat};
 pub use self::reload::{RELOADED, is_for_bootstrap, is_own_certificate, is_reloaded, needs_manual_reload};
 use super::blocks;
-use super::kind::Kind::{self, AnyObject, Block, Blocks, Bool, Duration, Float, Int, List, Text, TextMap};
 
 /// A key by its path.
 #[derive(Debug)]
@@ -25,7 +28,7 @@ pub struct Key {
     /// Groups and key joined by dots: `ports.http`.
     pub path: &'static str,
     /// What its values must be.
-    pub kind: Kind,
+    pub kind: Shape,
     /// Whether it takes effect.
     pub treatment: Treatment,
 }
@@ -88,7 +91,7 @@ pub(crate) fn is_group(path: &str) -> bool {
     })
 }
 
-const fn key(path: &'static str, kind: Kind, treatment: Treatment) -> Key {
+const fn key(path: &'static str, kind: Shape, treatment: Treatment) -> Key {
     Key { path, kind, treatment }
 }
 
@@ -125,12 +128,12 @@ static KEYS: &[Key] = &[
     key("build_date", Text, NoEffect(INTERNAL)),
     key("cache.entry_fetch_max_burst", Int, WarnedThat(CACHE_RATE)),
     key("cache.entry_fetch_rate", Float, WarnedThat(CACHE_RATE)),
-    key("check", Block(&blocks::CHECK), Served),
+    key("check", Record(CHECK_DEFINITION), Served),
     key("check_deregister_interval_min", Duration, WarnedThat(INTERNAL)),
     key("check_output_max_size", Int, Served),
     key("check_reap_interval", Duration, WarnedThat(INTERNAL)),
     key("check_update_interval", Duration, Served),
-    key("checks", Blocks(&blocks::CHECK), Served),
+    key("checks", List(&Record(CHECK_DEFINITION)), Served),
     key("client_addr", Text, Served),
     key("data_dir", Text, Served),
     key("datacenter", Text, Served),
@@ -160,7 +163,7 @@ static KEYS: &[Key] = &[
     key("dns_config.prefer_namespace", Bool, Refused("there are no namespaces")),
     key("dns_config.recursor_strategy", Text, Served),
     key("dns_config.recursor_timeout", Duration, Served),
-    key("dns_config.service_ttl", TextMap, Served),
+    key("dns_config.service_ttl", TEXT_MAP, Served),
     key("dns_config.soa.expire", Int, Served),
     key("dns_config.soa.min_ttl", Int, Served),
     key("dns_config.soa.refresh", Int, Served),
@@ -179,7 +182,7 @@ static KEYS: &[Key] = &[
     key("limits.txn_max_req_len", Int, Served),
     key("max_query_time", Duration, Served),
     key("node_id", Text, Served),
-    key("node_meta", TextMap, Served),
+    key("node_meta", TEXT_MAP, Served),
     key("node_name", Text, Served),
     key("performance.leave_drain_time", Duration, Served),
     key("ports.dns", Int, Served),
@@ -193,20 +196,20 @@ static KEYS: &[Key] = &[
     key("ports.sidecar_max_port", Int, Served),
     key("ports.sidecar_min_port", Int, Served),
     key("primary_datacenter", Text, Served),
-    key("recursors", List, Served),
+    key("recursors", TEXTS, Served),
     key("revision", Text, NoEffect(INTERNAL)),
     key("rpc.enable_streaming", Bool, NoEffect(STREAMING)),
-    key("service", Block(&blocks::SERVICE), Served),
-    key("services", Blocks(&blocks::SERVICE), Served),
+    key("service", Record(SERVICE), Served),
+    key("services", List(&Record(SERVICE)), Served),
     key("session_ttl_min", Duration, Served),
-    key("snapshot_agent", AnyObject, NoEffect("it is for the command snapshot agent")),
-    key("tagged_addresses", TextMap, Served),
+    key("snapshot_agent", OBJECT, NoEffect("it is for the command snapshot agent")),
+    key("tagged_addresses", TEXT_MAP, Served),
     key("translate_wan_addrs", Bool, Served),
     key("use_streaming_backend", Bool, NoEffect(STREAMING)),
     key("version", Text, NoEffect(INTERNAL)),
     key("version_metadata", Text, NoEffect(INTERNAL)),
     key("version_prerelease", Text, NoEffect(INTERNAL)),
-    key("watches", Blocks(&blocks::WATCH), Served),
+    key("watches", List(&Record(blocks::WATCH)), Served),
 ];
 
 #[cfg(test)]

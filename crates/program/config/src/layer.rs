@@ -9,7 +9,7 @@ use quorate_hcl::{Kind as Tree, Member, Object, Value};
 use super::definition::{Definition, DefinitionKind};
 use super::findings::{Finding, Findings};
 use super::shape::{self, Given};
-use super::{Entry, Key, Kind, Origin, Treatment, keys, suggestions};
+use super::{Entry, Key, Origin, Shape, Treatment, keys, suggestions};
 
 /// What one file says.
 #[derive(Debug, Default)]
@@ -68,7 +68,7 @@ impl Reader {
     fn key(&mut self, key: &'static Key, member: Member) {
         let errors = self.layer.findings.errors.len();
         match (DefinitionKind::of_key(key.path), key.kind) {
-            (Some(kind), Kind::Block(_) | Kind::Blocks(_)) => self.define(key, kind, member.value),
+            (Some(kind), Shape::Record(_) | Shape::List(Shape::Record(_))) => self.define(key, kind, member.value),
             _ => {
                 let value = shape::checked(&self.file, key.path, key.kind, member.value, &mut self.layer.findings);
                 self.entry(key, member.line, &value);
@@ -81,15 +81,15 @@ impl Reader {
 
     /// Accepts one definition or a list, whether the key is singular or plural: the intent is clear.
     fn define(&mut self, key: &Key, kind: DefinitionKind, value: Value) {
-        let (Kind::Block(fields) | Kind::Blocks(fields)) = key.kind else { return };
+        let (Shape::Record(fields) | Shape::List(&Shape::Record(fields))) = key.kind else { return };
         let (is_one, written) = match value.kind {
-            Tree::List(list) => (list.len() == 1 && matches!(key.kind, Kind::Block(_)), list),
+            Tree::List(list) => (list.len() == 1 && matches!(key.kind, Shape::Record(_)), list),
             _ => (true, vec![value]),
         };
         for (position, one) in written.into_iter().enumerate() {
             let path = if is_one { key.path.to_owned() } else { format!("{}[{position}]", key.path) };
             let errors = self.layer.findings.errors.len();
-            let one = shape::checked(&self.file, &path, Kind::Block(fields), one, &mut self.layer.findings);
+            let one = shape::checked(&self.file, &path, Shape::Record(fields), one, &mut self.layer.findings);
             // A malformed definition is not interpreted: that would only produce more messages about the same error.
             let is_whole = errors == self.layer.findings.errors.len();
             if let (Tree::Object(values), true) = (one.kind, is_whole) {

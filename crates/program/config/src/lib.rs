@@ -2,7 +2,7 @@
 //!
 //! - [`keys`]: every key that Consul 1.13 knows, and what becomes of it here;
 //! - [`mod@file`]: files in HCL and JSON and directories of them, as values with their lines;
-//! - [`mod@kind`], [`blocks`]: what values must be; [`shape`] checks them; [`suggestions`]: what was perhaps meant;
+//! - [`blocks`]: what values must be; [`shape`] checks them; [`suggestions`]: what was perhaps meant;
 //! - [`layer`]: a file as [`Entry`]s with their place, and each [`definition`] of a service, check or watch;
 //! - [`definitions`], [`watches`]: what those mean, all together;
 //! - [`template`]: addresses that depend on the machine;
@@ -25,7 +25,6 @@ pub mod input;
 pub mod introduced;
 mod joined;
 pub mod keys;
-mod kind;
 mod layer;
 pub mod merge;
 #[cfg(test)]
@@ -45,11 +44,12 @@ pub mod watches;
 
 use std::path::{Path, PathBuf};
 
+pub use quorate_base::schema::Shape;
+
 pub use self::entry::{Entry, Origin};
 pub use self::findings::ConfigError;
 use self::findings::{Finding, Findings};
 pub use self::keys::{Key, Treatment};
-pub use self::kind::Kind;
 pub use self::settings::Settings;
 pub use self::sources::Sources;
 

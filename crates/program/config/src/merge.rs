@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::{Entry, Kind};
+use super::{Entry, Shape};
 
 /// What holds, by key.
 pub type Merged = BTreeMap<&'static str, Entry>;
@@ -14,7 +14,7 @@ pub type Merged = BTreeMap<&'static str, Entry>;
 /// Merges the entries of each file, the flags, and the entries of each fragment.
 pub fn merge(files: Vec<Vec<Entry>>, flags: Vec<Entry>, fragments: Vec<Vec<Entry>>) -> Merged {
     let flags = flags.into_iter().map(with_parts);
-    let (lists, values): (Vec<_>, Vec<_>) = flags.partition(|entry| entry.key.kind == Kind::List);
+    let (lists, values): (Vec<_>, Vec<_>) = flags.partition(|entry| entry.key.kind == Shape::List(&Shape::Text));
     let mut merged = Merged::new();
     for entry in
         lists.into_iter().chain(files.into_iter().flatten()).chain(values).chain(fragments.into_iter().flatten())

@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
+use quorate_base::schema::Field;
+use quorate_base::schema::catalog::SERVICE;
 use serde_json::{Value, json};
 
-use crate::kind::Field;
 use crate::network::Machine;
-use crate::{ConfigError, Kind, Sources, keys, orchestrator, snapshot_agent};
+use crate::{ConfigError, Shape, Sources, keys, orchestrator, snapshot_agent};
 
 /// A file for one test, removed with this.
 struct Scratch(PathBuf);
@@ -54,23 +55,25 @@ fn nested(path: &[String], value: Value) -> Value {
 }
 
 /// Values of this kind that have one misspelt field each, at any depth, and that field.
-fn misspelt_blocks(kind: Kind, around: &mut Vec<Kind>) -> Vec<(Value, String)> {
-    let (Kind::Block(fields) | Kind::Blocks(fields) | Kind::BlockMap(fields)) = kind else { return Vec::new() };
-    // A sidecar is a service within a service.
-    if around.contains(&kind) {
-        return Vec::new();
-    }
-    around.push(kind);
-    let is_known = |typo: &String| fields.iter().any(|field| [field.name, field.alias].contains(&typo.as_str()));
+fn misspelt_blocks(shape: Shape, around: &mut Vec<Shape>) -> Vec<(Value, String)> {
+    let fields = match shape {
+        Shape::Record(fields) | Shape::List(&Shape::Record(fields)) | Shape::Map(&Shape::Record(fields)) => fields,
+        // A sidecar is a service within a service.
+        Shape::Sidecar if !around.contains(&shape) => SERVICE,
+        _ => return Vec::new(),
+    };
+    around.push(shape);
+    let is_known = |typo: &String| fields.iter().any(|field| [field.key, field.alias].contains(&Some(typo)));
     let mut blocks = Vec::new();
-    for Field { name, kind, .. } in fields.iter() {
+    for Field { key, shape, .. } in fields {
+        let Some(name) = *key else { continue };
         blocks.extend(typos(name).into_iter().filter(|typo| !is_known(typo)).map(|typo| (json!({ &typo: "a" }), typo)));
-        blocks.extend(misspelt_blocks(*kind, around).into_iter().map(|(value, typo)| (json!({ *name: value }), typo)));
+        blocks.extend(misspelt_blocks(*shape, around).into_iter().map(|(value, typo)| (json!({ name: value }), typo)));
     }
     around.pop();
-    let wrap = |block| match kind {
-        Kind::Blocks(_) => json!([block]),
-        Kind::BlockMap(_) => json!({ "label": block }),
+    let wrap = |block| match shape {
+        Shape::List(_) => json!([block]),
+        Shape::Map(_) => json!({ "label": block }),
         _ => block,
     };
     blocks.into_iter().map(|(block, typo)| (wrap(block), typo)).collect()

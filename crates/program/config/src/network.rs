@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::findings::{Finding, Findings};
 use super::merge::Merged;
 use super::template::interfaces::{self, InterfaceAddress};
-use super::{Entry, Kind, template};
+use super::{Entry, Shape, template};
 
 /// What the settings need to know about the machine.
 #[derive(Clone, Debug)]
@@ -90,7 +90,7 @@ pub(super) fn expand_templates(merged: &mut Merged, machine: &Machine, findings:
             Value::String(text) if template::is_template(&text) => {
                 entry.value = expand(&*entry, &text).unwrap_or_default().into();
             }
-            Value::Array(list) if entry.key.kind == Kind::List => {
+            Value::Array(list) if entry.key.kind == Shape::List(&Shape::Text) => {
                 let mut addresses = Vec::new();
                 for value in list {
                     match value.as_str() {

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::findings::{Finding, Findings};
 use super::merge::Merged;
-use super::{Entry, Kind};
+use super::{Entry, Shape};
 use crate::input::trim;
 
 /// Keys whose values are keywords, in any case.
@@ -47,15 +47,15 @@ fn is_verbatim(path: &str) -> bool {
 pub(super) fn apply(merged: &mut Merged, findings: &mut Findings) {
     for (path, entry) in merged.iter_mut().filter(|(path, _)| !is_verbatim(path)) {
         match (entry.key.kind, &mut entry.value) {
-            (Kind::Text, Value::String(text)) if KEYWORDS.contains(path) => *text = trim(text).to_ascii_lowercase(),
-            (Kind::Text | Kind::Duration, Value::String(text)) => *text = trim(text).to_owned(),
-            (Kind::List, Value::Array(list)) if PATTERN_LISTS.contains(path) => {
+            (Shape::Text, Value::String(text)) if KEYWORDS.contains(path) => *text = trim(text).to_ascii_lowercase(),
+            (Shape::Text | Shape::Duration, Value::String(text)) => *text = trim(text).to_owned(),
+            (Shape::List(Shape::Text), Value::Array(list)) if PATTERN_LISTS.contains(path) => {
                 let has_empty = list.iter().any(|pattern| pattern == "");
                 let warning = || Finding::about(entry.origin_of(""), "an empty pattern matches everything");
                 findings.warnings.extend(has_empty.then(warning));
             }
-            (Kind::List, Value::Array(_)) => normalize_list(entry, findings),
-            (Kind::TextMap, Value::Object(headers)) if *path == "http_config.response_headers" => {
+            (Shape::List(Shape::Text), Value::Array(_)) => normalize_list(entry, findings),
+            (Shape::Map(Shape::Text), Value::Object(headers)) if *path == "http_config.response_headers" => {
                 headers.remove("");
                 headers.values_mut().for_each(|value| *value = trim(value.as_str().unwrap_or_default()).into());
             }

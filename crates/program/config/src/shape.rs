@@ -1,7 +1,7 @@
 //! Validates the shape of values: those of each key of the configuration, and those of the blocks that define services,
 //! checks and watches.
 //!
-//! A value is checked against its [`Kind`]. The keys of its blocks come out in the spelling of the tables, so later
+//! A value is checked against its [`Shape`]. The keys of its blocks come out in the spelling of the tables, so later
 //! steps know only that one. Everything keeps its line. An error names the line and path of the element or member, and
 //! leaves `null` in its place.
 
@@ -9,16 +9,17 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use quorate_base::duration::GoDuration;
+use quorate_base::schema::catalog::SERVICE;
+use quorate_base::schema::{Field, OBJECT, Shape};
 use quorate_hcl::{Kind as Tree, Member, Object, Value};
 
 use super::findings::{Finding, Findings};
-use super::kind::{Field, Kind};
 use super::suggestions;
 use crate::input::trim;
 
 /// Checks a value of a file. `path` is how messages name it.
-pub(crate) fn checked(file: &Arc<PathBuf>, path: &str, kind: Kind, value: Value, findings: &mut Findings) -> Value {
-    Checker { file, findings }.value(path, kind, value)
+pub(crate) fn checked(file: &Arc<PathBuf>, path: &str, shape: Shape, value: Value, findings: &mut Findings) -> Value {
+    Checker { file, findings }.value(path, shape, value)
 }
 
 /// The keys of an object so far, in lower case, with the line and the spelling of each.
@@ -51,50 +52,48 @@ struct Checker<'a> {
 }
 
 impl Checker<'_> {
-    fn value(&mut self, path: &str, kind: Kind, value: Value) -> Value {
+    fn value(&mut self, path: &str, shape: Shape, value: Value) -> Value {
         let line = value.line;
-        let value = unwrapped(kind, value);
-        let checked = match (kind, value.kind) {
+        let value = unwrapped(shape, value);
+        let checked = match (shape, value.kind) {
             (_, Tree::Null) => Tree::Null,
-            (Kind::Any, tree) => tree,
-            (Kind::Bool, tree @ Tree::Bool(_)) => tree,
-            (Kind::Int, Tree::Float(number)) if is_whole(number) => Tree::Integer(number as i64),
-            (Kind::Int, tree @ Tree::Integer(_)) => tree,
-            (Kind::Float, tree @ (Tree::Integer(_) | Tree::Float(_))) => tree,
-            (Kind::Text, tree @ Tree::Text(_)) => tree,
-            (Kind::Duration, Tree::Text(text)) => match GoDuration::parse(text.trim()) {
+            (Shape::Any, tree) => tree,
+            (Shape::Bool, tree @ Tree::Bool(_)) => tree,
+            (Shape::Int, Tree::Float(number)) if is_whole(number) => Tree::Integer(number as i64),
+            (Shape::Int, tree @ Tree::Integer(_)) => tree,
+            (Shape::Float, tree @ (Tree::Integer(_) | Tree::Float(_))) => tree,
+            (Shape::Text, tree @ Tree::Text(_)) => tree,
+            (Shape::Duration, Tree::Text(text)) => match GoDuration::parse(text.trim()) {
                 Ok(_) => Tree::Text(text.trim().to_owned()),
                 Err(problem) => self.report(line, format_args!("{path:?}: {problem}")),
             },
-            (Kind::List, Tree::List(list)) => self.list(path, Kind::Text, list),
-            (Kind::TextMap, Tree::Object(object)) => self.map(path, Kind::Text, object),
-            (Kind::TextsMap, Tree::Object(object)) => self.map(path, Kind::List, object),
-            (Kind::BlockMap(fields), Tree::Object(object)) => self.map(path, Kind::Block(fields), object),
+            (Shape::List(of), Tree::List(list)) => self.list(path, *of, list),
+            (OBJECT, tree @ Tree::Object(_)) => tree,
+            (Shape::Map(of), Tree::Object(object)) => self.map(path, *of, object),
             // HCL makes a list of blocks that differ in their labels.
-            (Kind::BlockMap(_), Tree::List(list)) if list.len() > 1 => self.joined(path, kind, list),
-            (Kind::AnyObject, tree @ Tree::Object(_)) => tree,
-            (Kind::Block(fields), Tree::Object(object)) => Tree::Object(self.block(path, fields, object)),
-            (Kind::Blocks(fields), Tree::List(list)) => self.list(path, Kind::Block(fields), list),
-            (kind, Tree::List(list)) if kind.is_object() && list.len() > 1 => {
+            (Shape::Map(Shape::Record(_)), Tree::List(list)) if list.len() > 1 => self.joined(path, shape, list),
+            (Shape::Record(fields), Tree::Object(object)) => Tree::Object(self.block(path, fields, object)),
+            (Shape::Sidecar, Tree::Object(object)) => Tree::Object(self.block(path, SERVICE, object)),
+            (Shape::Map(_) | Shape::Record(_) | Shape::Sidecar, Tree::List(list)) if list.len() > 1 => {
                 // HCL makes a list of blocks with one name; the second one is wrong.
                 let line = list.get(1).map_or(line, |second| second.line);
                 self.report(line, format_args!("{path:?} must be one object, and there are {}", list.len()))
             }
-            (kind, _) => self.report(line, format_args!("{path:?} must be {}", kind.must_be())),
+            (shape, _) => self.report(line, format_args!("{path:?} must be {}", described(shape))),
         };
         Value { line, kind: checked }
     }
 
-    fn list(&mut self, path: &str, kind: Kind, list: Vec<Value>) -> Tree {
+    fn list(&mut self, path: &str, shape: Shape, list: Vec<Value>) -> Tree {
         let elements = list.into_iter().enumerate();
-        Tree::List(elements.map(|(position, one)| self.value(&format!("{path}[{position}]"), kind, one)).collect())
+        Tree::List(elements.map(|(position, one)| self.value(&format!("{path}[{position}]"), shape, one)).collect())
     }
 
     /// Several maps as one.
-    fn joined(&mut self, path: &str, kind: Kind, maps: Vec<Value>) -> Tree {
+    fn joined(&mut self, path: &str, shape: Shape, maps: Vec<Value>) -> Tree {
         let mut members: Vec<Member> = Vec::new();
         for map in maps {
-            let Tree::Object(object) = self.value(path, kind, map).kind else { continue };
+            let Tree::Object(object) = self.value(path, shape, map).kind else { continue };
             for member in object.members {
                 if members.iter().any(|known| known.key == member.key) {
                     return self.report(member.line, format_args!("{path:?} has {:?} twice", member.key));
@@ -105,11 +104,11 @@ impl Checker<'_> {
         Tree::Object(Object { members })
     }
 
-    fn map(&mut self, path: &str, kind: Kind, mut object: Object) -> Tree {
+    fn map(&mut self, path: &str, shape: Shape, mut object: Object) -> Tree {
         for member in &mut object.members {
             let path = format!("{path}.{}", member.key);
             let value = std::mem::replace(&mut member.value, Value { line: member.line, kind: Tree::Null });
-            member.value = self.value(&path, kind, value);
+            member.value = self.value(&path, shape, value);
         }
         Tree::Object(object)
     }
@@ -120,21 +119,21 @@ impl Checker<'_> {
         let mut checked: Vec<Member> = Vec::new();
         for member in object.members.into_iter().filter(|member| !is_comment(&member.key)) {
             let key = member.key.to_ascii_lowercase();
-            let Some(field) = fields.iter().find(|field| field.name == key || (field.alias == key && !key.is_empty()))
-            else {
+            let field = fields.iter().find(|field| [field.key, field.alias].contains(&Some(&key)));
+            let Some(&Field { key: Some(name), shape, .. }) = field else {
                 let suggestion = suggestions::in_block(path, fields, &member.key);
                 let key = format!("{path}.{}", member.key);
                 self.report(member.line, format_args!("unknown key {key:?}{suggestion}"));
                 continue;
             };
-            let path = format!("{path}.{}", field.name);
+            let path = format!("{path}.{name}");
             let is_new = given.add(self.file, &path, &member, self.findings);
-            let mut value = self.value(&path, field.kind, member.value);
+            let mut value = self.value(&path, shape, member.value);
             // Templates read tokens from files, line end included.
-            if let ("token", Tree::Text(token)) = (field.name, &mut value.kind) {
+            if let ("token", Tree::Text(token)) = (name, &mut value.kind) {
                 *token = trim(token).to_owned();
             }
-            let member = Member { key: field.name.to_owned(), line: member.line, earlier_line: None, value };
+            let member = Member { key: name.to_owned(), line: member.line, earlier_line: None, value };
             let json = |member: &Member| quorate_mesh::from_hcl(&member.value.kind);
             match checked.iter().find(|known| known.key == member.key) {
                 None => checked.push(member),
@@ -156,6 +155,24 @@ impl Checker<'_> {
     }
 }
 
+/// What a message says that a value must be.
+fn described(shape: Shape) -> &'static str {
+    match shape {
+        Shape::Bool => "true or false",
+        Shape::Int => "a whole number",
+        Shape::Float => "a number",
+        Shape::Text => "a string",
+        Shape::Duration => "a duration, such as \"10s\"",
+        Shape::List(Shape::Text) => "a list of strings",
+        Shape::List(_) => "a list of objects",
+        Shape::Map(Shape::Text) => "an object of strings",
+        Shape::Map(Shape::List(_)) => "an object of lists of strings",
+        Shape::Map(Shape::Record(_)) => "an object of objects",
+        Shape::Map(_) | Shape::Record(_) | Shape::Embedded(_) | Shape::Sidecar => "an object",
+        Shape::Any => "anything",
+    }
+}
+
 /// Below this a float holds every whole number: 2 to the power of 53.
 const FLOAT_EXACT_MAX: f64 = 9_007_199_254_740_992.0;
 
@@ -164,9 +181,9 @@ fn is_whole(number: f64) -> bool {
 }
 
 /// Unwraps a single-element list where no list is expected, as in Consul: that is how HCL represents objects.
-fn unwrapped(kind: Kind, value: Value) -> Value {
-    match (kind, value) {
-        (Kind::List | Kind::Blocks(_) | Kind::Any, value) => value,
+fn unwrapped(shape: Shape, value: Value) -> Value {
+    match (shape, value) {
+        (Shape::List(_) | Shape::Any, value) => value,
         (_, Value { line, kind: Tree::List(mut list) }) if list.len() == 1 => {
             list.pop().unwrap_or(Value { line, kind: Tree::Null })
         }

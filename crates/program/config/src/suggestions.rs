@@ -1,10 +1,11 @@
 //! What may have been meant by an unknown key.
 
+use quorate_base::schema::Field;
+use quorate_base::schema::catalog::SERVICE;
 use quorate_base::spelling::did_you_mean;
 pub use quorate_base::spelling::nearest as nearest_of;
 
 use super::keys;
-use super::kind::Field;
 
 /// Keys of earlier releases of Consul and of Consul Enterprise that have no equivalent, and what to do about each. They
 /// are looked for in blocks, too.
@@ -29,7 +30,7 @@ pub(super) fn at_top(path: &str) -> String {
     {
         return format!("; write {group} {{ {key} = ... }}");
     }
-    if super::blocks::SERVICE.iter().any(|field| field.name.replace('_', "") == lower.replace('_', "")) {
+    if SERVICE.iter().filter_map(|field| field.key).any(|key| key.replace('_', "") == lower.replace('_', "")) {
         return "; in a file it belongs in service { }".to_owned();
     }
     let groups = keys::all().filter_map(|key| key.path.rsplit_once('.').map(|(group, _)| group));
@@ -39,7 +40,7 @@ pub(super) fn at_top(path: &str) -> String {
 /// The end of a message about an unknown key in a block; empty if no known key is similar.
 pub(super) fn in_block(block: &str, fields: &[Field], key: &str) -> String {
     let lower = key.to_ascii_lowercase();
-    let near = || nearest_of(&lower, fields.iter().map(|field| field.name));
+    let near = || nearest_of(&lower, fields.iter().filter_map(|field| field.key));
     known_elsewhere(&lower).or_else(|| Some(format!("; did you mean \"{block}.{}\"?", near()?))).unwrap_or_default()
 }
 
@@ -49,6 +50,8 @@ fn known_elsewhere(path: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_base::schema::catalog::CHECK_DEFINITION;
+
     use super::*;
 
     #[test]
@@ -64,9 +67,9 @@ mod tests {
         ] {
             assert_eq!(at_top(typed), meant, "{typed}");
         }
-        let of_old = in_block("check", super::super::blocks::CHECK, "Script");
+        let of_old = in_block("check", CHECK_DEFINITION, "Script");
         assert_eq!(of_old, "; use \"args\", a list of the program and its arguments");
-        let near = in_block("checks[1]", super::super::blocks::CHECK, "intervall");
+        let near = in_block("checks[1]", CHECK_DEFINITION, "intervall");
         assert_eq!(near, "; did you mean \"checks[1].interval\"?");
     }
 }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::findings::{Finding, Findings};
 use super::merge::Merged;
-use super::{Entry, Kind, Origin, input, keys};
+use super::{Entry, Origin, Shape, input, keys};
 
 const VARIABLES: [(&str, &str); 3] =
     [("QUORATE_INIT_SECRET", "init.secret"), ("QUORATE_INSECURE", "insecure"), ("QUORATE_JOIN_TOKEN", "join_token")];
@@ -15,9 +15,9 @@ pub(super) fn add_to(merged: &mut Merged, variable: impl Fn(&str) -> Option<Stri
         let (Some(text), Some(key)) = (variable(name), keys::find(path)) else { continue };
         let origin = Origin::Named(name);
         let value = match (key.kind, input::trim(&text).to_ascii_lowercase().as_str()) {
-            (Kind::Bool, "1" | "true") => Value::from(true),
-            (Kind::Bool, "0" | "false") => Value::from(false),
-            (Kind::Bool, _) => {
+            (Shape::Bool, "1" | "true") => Value::from(true),
+            (Shape::Bool, "0" | "false") => Value::from(false),
+            (Shape::Bool, _) => {
                 findings.errors.push(Finding::about(&origin, "it must be 1 or 0"));
                 continue;
             }

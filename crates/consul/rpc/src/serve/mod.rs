@@ -6,7 +6,7 @@
 //! subscribe                     gRPC, with the health of services
 //! calls  table                  a request's bytes to its method, and the outcome to bytes
 //! data  access  replica         the methods: arguments to requests, and replies to results
-//! entries  schema               nodes, services and checks as agents get them
+//! entries                       nodes, services and checks as agents get them
 //! secondary                     which calls are a secondary datacenter's replication
 //! method  context  refusal      what a method is, what it gets, and the words of its errors
 //! peer                          who is calling, and what it may hold
@@ -30,7 +30,6 @@ mod plain;
 mod port;
 mod refusal;
 mod replica;
-mod schema;
 mod secondary;
 mod snapshot;
 mod subscribe;

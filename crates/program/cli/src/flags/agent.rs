@@ -14,7 +14,7 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use serde_json::Value;
 
 use super::{go_bool, go_int};
-use quorate_config::{Entry, Kind, Origin, Sources, keys};
+use quorate_config::{Entry, Origin, Shape, Sources, keys};
 
 /// A flag, the key that it sets, and its help text. Flags that are not served have none.
 type Row = (&'static str, &'static str, &'static str);
@@ -146,14 +146,14 @@ impl Args for StartFlags {
 fn argument(&(name, key, help): &Row) -> Arg {
     let argument = Arg::new(name).long(name).action(ArgAction::Append).help(help).hide(help.is_empty());
     match kind(key) {
-        Kind::Bool => argument.value_parser(go_bool).value_name("BOOL"),
-        Kind::Int => argument.value_parser(go_int).value_name("NUMBER"),
+        Shape::Bool => argument.value_parser(go_bool).value_name("BOOL"),
+        Shape::Int => argument.value_parser(go_int).value_name("NUMBER"),
         _ => argument.value_name("VALUE"),
     }
 }
 
-fn kind(key: &str) -> Kind {
-    keys::find(key).map_or(Kind::Any, |key| key.kind)
+fn kind(key: &str) -> Shape {
+    keys::find(key).map_or(Shape::Any, |key| key.kind)
 }
 
 impl FromArgMatches for StartFlags {
@@ -178,18 +178,18 @@ impl FromArgMatches for StartFlags {
 fn entries(matches: &ArgMatches, &(name, path, _): &Row) -> Vec<Entry> {
     let Some(key) = keys::find(path) else { return Vec::new() };
     let values: Vec<Value> = match key.kind {
-        Kind::Bool => matches.get_many::<bool>(name).into_iter().flatten().map(|value| (*value).into()).collect(),
-        Kind::Int => matches.get_many::<i64>(name).into_iter().flatten().map(|value| (*value).into()).collect(),
+        Shape::Bool => matches.get_many::<bool>(name).into_iter().flatten().map(|value| (*value).into()).collect(),
+        Shape::Int => matches.get_many::<i64>(name).into_iter().flatten().map(|value| (*value).into()).collect(),
         kind => matches.get_many::<String>(name).into_iter().flatten().map(|text| from_text(kind, text)).collect(),
     };
     values.into_iter().map(|value| Entry::new(key, value, Origin::Flag(name))).collect()
 }
 
 /// The value of a text for a key of this kind.
-fn from_text(kind: Kind, text: &str) -> Value {
+fn from_text(kind: Shape, text: &str) -> Value {
     match kind {
-        Kind::List => Value::from(vec![text]),
-        Kind::TextMap => {
+        Shape::List(Shape::Text) => Value::from(vec![text]),
+        Shape::Map(Shape::Text) => {
             let (name, value) = text.split_once(':').unwrap_or((text, ""));
             Value::from_iter([(name, value)])
         }

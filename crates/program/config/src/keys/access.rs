@@ -1,6 +1,7 @@
 //! Access control.
 
-use super::Kind::{Any, Blocks, Bool, Duration, Text};
+use quorate_base::schema::Shape::{Any, Bool, Duration, List, Record, Text};
+
 use super::Treatment::{NoEffectIf, Refused, Renamed, Served};
 use super::{Key, blocks, key};
 
@@ -22,7 +23,7 @@ pub(super) static KEYS: &[Key] = &[
     key("acl.tokens.agent_recovery", Text, Served),
     key("acl.tokens.default", Text, Served),
     key("acl.tokens.initial_management", Text, Served),
-    key("acl.tokens.managed_service_provider", Blocks(&blocks::MANAGED_SERVICE_PROVIDER), Refused(MANAGED)),
+    key("acl.tokens.managed_service_provider", List(&Record(blocks::MANAGED_SERVICE_PROVIDER)), Refused(MANAGED)),
     key("acl.tokens.master", Text, Renamed("acl.tokens.initial_management")),
     key("acl.tokens.replication", Text, Served),
     key("acl_agent_master_token", Text, Renamed("acl.tokens.agent_recovery")),

@@ -1,6 +1,8 @@
 //! Clusters: discovery, failure detection and consensus.
 
-use super::Kind::{Bool, Duration, Float, Int, List, Text};
+use quorate_base::schema::Shape::{Bool, Duration, Float, Int, Text};
+use quorate_base::schema::TEXTS;
+
 use super::Treatment::{NoEffectIf, Served, WarnedThat};
 use super::{INTERNAL, Key, key};
 
@@ -66,17 +68,17 @@ pub(super) static KEYS: &[Key] = &[
     key("rejoin_after_leave", Bool, Served),
     key("retry_interval", Duration, Served),
     key("retry_interval_wan", Duration, Served),
-    key("retry_join", List, Served),
-    key("retry_join_wan", List, Served),
+    key("retry_join", TEXTS, Served),
+    key("retry_join_wan", TEXTS, Served),
     key("retry_max", Int, Served),
     key("retry_max_wan", Int, Served),
     key("serf_lan", Text, Served),
-    key("serf_lan_allowed_cidrs", List, Served),
+    key("serf_lan_allowed_cidrs", TEXTS, Served),
     key("serf_wan", Text, Served),
-    key("serf_wan_allowed_cidrs", List, Served),
+    key("serf_wan_allowed_cidrs", TEXTS, Served),
     key("server", Bool, Served),
-    key("start_join", List, Served),
-    key("start_join_wan", List, Served),
+    key("start_join", TEXTS, Served),
+    key("start_join_wan", TEXTS, Served),
     key("sync_coordinate_interval_min", Duration, Served),
     key("sync_coordinate_rate_target", Float, Served),
 ];

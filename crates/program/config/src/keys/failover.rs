@@ -1,16 +1,18 @@
 //! The failover of database servers. All of these keys are our own.
 
-use super::Kind::{Blocks, Bool, Duration, Int, List, Text};
+use quorate_base::schema::Shape::{Bool, Duration, Int, List, Record, Text};
+use quorate_base::schema::TEXTS;
+
 use super::Treatment::Served;
 use super::{Key, blocks, key};
 
 pub(super) static KEYS: &[Key] = &[
     key("failover.orchestrator_config", Text, Served),
     // Discovery.
-    key("failover.aliases", Blocks(&blocks::ALIAS), Served),
+    key("failover.aliases", List(&Record(blocks::ALIAS)), Served),
     key("failover.forget_after", Duration, Served),
-    key("failover.ignore", List, Served),
-    key("failover.seeds", List, Served),
+    key("failover.ignore", TEXTS, Served),
+    key("failover.seeds", TEXTS, Served),
     // Detection.
     key("failover.lag_max", Duration, Served),
     key("failover.observers", Int, Served),
@@ -27,20 +29,20 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.kill_blockers", Bool, Served),
     key("failover.loss_max_time", Duration, Served),
     key("failover.loss_max_transactions", Int, Served),
-    key("failover.never_promote", List, Served),
-    key("failover.never_recover", List, Served),
+    key("failover.never_promote", TEXTS, Served),
+    key("failover.never_recover", TEXTS, Served),
     key("failover.promote_only_co_primary", Bool, Served),
     key("failover.promotion_lag_max", Duration, Served),
     key("failover.promotion_loss_max", Int, Served),
     key("failover.reach", Text, Served),
-    key("failover.rebuild_diverged", List, Served),
-    key("failover.recover_intermediates", List, Served),
-    key("failover.recover_primaries", List, Served),
+    key("failover.rebuild_diverged", TEXTS, Served),
+    key("failover.recover_intermediates", TEXTS, Served),
+    key("failover.recover_primaries", TEXTS, Served),
     key("failover.recover_read_only", Bool, Served),
     key("failover.recover_semi_sync", Bool, Served),
     key("failover.registration_ttl", Duration, Served),
     key("failover.rejoin", Bool, Served),
-    key("failover.require_semi_sync", List, Served),
+    key("failover.require_semi_sync", TEXTS, Served),
     key("failover.save_directory", Text, Served),
     key("failover.takeover_grace", Duration, Served),
     key("failover.takeover_lag_max", Duration, Served),
@@ -86,17 +88,17 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.labels.region_query", Text, Served),
     key("failover.labels.semi_sync_priority_query", Text, Served),
     // Hooks.
-    key("failover.hooks.detection", Blocks(&blocks::HOOK), Served),
-    key("failover.hooks.fence", Blocks(&blocks::HOOK), Served),
-    key("failover.hooks.post_failover", Blocks(&blocks::HOOK), Served),
-    key("failover.hooks.post_failure", Blocks(&blocks::HOOK), Served),
-    key("failover.hooks.post_intermediate", Blocks(&blocks::HOOK), Served),
-    key("failover.hooks.post_primary", Blocks(&blocks::HOOK), Served),
-    key("failover.hooks.post_take_primary", Blocks(&blocks::HOOK), Served),
-    key("failover.hooks.post_takeover", Blocks(&blocks::HOOK), Served),
-    key("failover.hooks.pre_failover", Blocks(&blocks::HOOK), Served),
-    key("failover.hooks.pre_takeover", Blocks(&blocks::HOOK), Served),
-    key("failover.hooks.rebuild", Blocks(&blocks::HOOK), Served),
+    key("failover.hooks.detection", List(&Record(blocks::HOOK)), Served),
+    key("failover.hooks.fence", List(&Record(blocks::HOOK)), Served),
+    key("failover.hooks.post_failover", List(&Record(blocks::HOOK)), Served),
+    key("failover.hooks.post_failure", List(&Record(blocks::HOOK)), Served),
+    key("failover.hooks.post_intermediate", List(&Record(blocks::HOOK)), Served),
+    key("failover.hooks.post_primary", List(&Record(blocks::HOOK)), Served),
+    key("failover.hooks.post_take_primary", List(&Record(blocks::HOOK)), Served),
+    key("failover.hooks.post_takeover", List(&Record(blocks::HOOK)), Served),
+    key("failover.hooks.pre_failover", List(&Record(blocks::HOOK)), Served),
+    key("failover.hooks.pre_takeover", List(&Record(blocks::HOOK)), Served),
+    key("failover.hooks.rebuild", List(&Record(blocks::HOOK)), Served),
     key("failover.hooks.shell", Text, Served),
     key("failover.hooks.timeout", Duration, Served),
     // The API.
@@ -107,12 +109,12 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.api.cert_file", Text, Served),
     key("failover.api.key_file", Text, Served),
     key("failover.api.port", Int, Served),
-    key("failover.api.proxy_addresses", List, Served),
+    key("failover.api.proxy_addresses", TEXTS, Served),
     key("failover.api.proxy_header", Text, Served),
     key("failover.api.read_only", Bool, Served),
     key("failover.api.status_path", Text, Served),
     key("failover.api.tls", Bool, Served),
     key("failover.api.url_prefix", Text, Served),
-    key("failover.api.users", Blocks(&blocks::API_USER), Served),
+    key("failover.api.users", List(&Record(blocks::API_USER)), Served),
     key("failover.api.verify_incoming", Bool, Served),
 ];

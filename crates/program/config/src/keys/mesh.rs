@@ -1,6 +1,8 @@
 //! The mesh, peering, and what only Consul Enterprise has.
 
-use super::Kind::{Any, AnyObject, BlockMap, Blocks, Bool, Duration, Int, List, Text};
+use quorate_base::schema::Shape::{Any, Bool, Duration, Int, List, Map, Record, Text};
+use quorate_base::schema::{OBJECT, TEXTS};
+
 use super::Treatment::{NoEffect, NoEffectIf, Refused, RefusedUnless, Renamed, Served, WarnedThat};
 use super::{INTERNAL, Key, blocks, key};
 
@@ -10,9 +12,9 @@ const SEGMENTS: &str = "there are no network segments, so every agent would goss
 
 pub(super) static KEYS: &[Key] = &[
     key("audit.enabled", Bool, Served),
-    key("audit.sink", BlockMap(&blocks::AUDIT_SINK), Served),
+    key("audit.sink", Map(&Record(blocks::AUDIT_SINK)), Served),
     key("config_entries.bootstrap", Any, Served),
-    key("connect.ca_config", AnyObject, Served),
+    key("connect.ca_config", OBJECT, Served),
     key("connect.ca_provider", Text, Served),
     key("connect.enable_mesh_gateway_wan_federation", Bool, Refused(GATEWAYS)),
     key("connect.enable_serverless_plugin", Bool, Refused("Envoy is not configured for AWS Lambda")),
@@ -38,12 +40,12 @@ pub(super) static KEYS: &[Key] = &[
         NoEffectIf("false", "it only allows requests to peer clusters, and each of those gets an error"),
     ),
     key("peering.test_allow_peer_registrations", Bool, Refused("Quorate does not peer clusters")),
-    key("primary_gateways", List, Refused(GATEWAYS)),
+    key("primary_gateways", TEXTS, Refused(GATEWAYS)),
     key("primary_gateways_interval", Duration, WarnedThat("it only paces primary_gateways, which is refused")),
     key("read_replica", Bool, Served),
     key("reporting.license.enabled", Bool, NoEffectIf("false", LICENCE)),
     key("segment", Text, Refused(SEGMENTS)),
     key("segment_limit", Int, NoEffect(INTERNAL)),
     key("segment_name_limit", Int, NoEffect(INTERNAL)),
-    key("segments", Blocks(&blocks::SEGMENT), Refused(SEGMENTS)),
+    key("segments", List(&Record(blocks::SEGMENT)), Refused(SEGMENTS)),
 ];

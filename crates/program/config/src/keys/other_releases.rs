@@ -1,6 +1,8 @@
 //! Keys from Consul releases other than 1.13, so that a configuration can be migrated from any of them.
 
-use super::Kind::{AnyObject, Bool, Duration, Float, Int, List, Text, TextMap};
+use quorate_base::schema::Shape::{Bool, Duration, Float, Int, Text};
+use quorate_base::schema::{OBJECT, TEXT_MAP, TEXTS};
+
 use super::Treatment::{NoEffect, NoEffectIf, Refused, RefusedUnless, Renamed, Served, WarnedThat};
 use super::mesh::LICENCE;
 use super::{Key, key};
@@ -16,12 +18,12 @@ pub(super) static KEYS: &[Key] = &[
     key("acl.tokens.dns", Text, Served),
     key("addresses.grpc_tls", Text, Served),
     key("audit.rpc_enabled", Bool, Refused("only HTTP requests are audited")),
-    key("cloud", AnyObject, Refused("the agent gets neither settings nor secrets from HashiCorp's cloud service")),
+    key("cloud", OBJECT, Refused("the agent gets neither settings nor secrets from HashiCorp's cloud service")),
     key("default_intention_policy", Text, Served),
     key("disable_kv_key_validation", Bool, RefusedUnless("true", "the names of keys are never validated")),
     key("enable_xds_load_balancing", Bool, NoEffectIf("false", XDS_LOAD)),
-    key("experiments", List, Refused("Consul's experimental features are not served")),
-    key("feature_gates", AnyObject, Refused("Consul's experimental features are not served")),
+    key("experiments", TEXTS, Refused("Consul's experimental features are not served")),
+    key("feature_gates", OBJECT, Refused("Consul's experimental features are not served")),
     key("http_config.idle_timeout", Duration, Served),
     key("http_config.read_header_timeout", Duration, Served),
     key("http_config.read_timeout", Duration, Served),
@@ -50,8 +52,8 @@ pub(super) static KEYS: &[Key] = &[
     // Earlier ones.
     key("atlas_infrastructure", Text, WarnedThat("the service is gone, and Consul ignores it too")),
     key("dogstatsd_addr", Text, Renamed("telemetry.dogstatsd_addr")),
-    key("dogstatsd_tags", List, Renamed("telemetry.dogstatsd_tags")),
-    key("http_api_response_headers", TextMap, Renamed("http_config.response_headers")),
+    key("dogstatsd_tags", TEXTS, Renamed("telemetry.dogstatsd_tags")),
+    key("http_api_response_headers", TEXT_MAP, Renamed("http_config.response_headers")),
     key("ports.rpc", Int, WarnedThat("agents no longer have this port")),
     key("reap", Bool, WarnedThat("use an init process, such as that of docker run --init")),
     key("statsd_addr", Text, Renamed("telemetry.statsd_address")),

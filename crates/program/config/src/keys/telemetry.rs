@@ -1,6 +1,8 @@
 //! Where metrics are sent.
 
-use super::Kind::{Bool, Duration, List, Text};
+use quorate_base::schema::Shape::{Bool, Duration, Text};
+use quorate_base::schema::TEXTS;
+
 use super::Treatment::{NoEffect, Refused, Served, WarnedThat};
 use super::{Key, key};
 
@@ -23,10 +25,10 @@ pub(super) static KEYS: &[Key] = &[
     key("telemetry.circonus_submission_url", Text, Refused(CIRCONUS)),
     key("telemetry.disable_hostname", Bool, Served),
     key("telemetry.dogstatsd_addr", Text, Served),
-    key("telemetry.dogstatsd_tags", List, Served),
+    key("telemetry.dogstatsd_tags", TEXTS, Served),
     key("telemetry.filter_default", Bool, Served),
     key("telemetry.metrics_prefix", Text, Served),
-    key("telemetry.prefix_filter", List, Served),
+    key("telemetry.prefix_filter", TEXTS, Served),
     key(
         "telemetry.prometheus_retention_time",
         Duration,

@@ -1,6 +1,8 @@
 //! TLS, for HTTPS, for gRPC and between nodes, and certificates from the servers.
 
-use super::Kind::{Bool, List, Text, TextMap};
+use quorate_base::schema::Shape::{Bool, Text};
+use quorate_base::schema::{TEXT_MAP, TEXTS};
+
 use super::Treatment::{NoEffectIf, Refused, RefusedUnless, Renamed, Served};
 use super::{Key, key};
 
@@ -11,29 +13,29 @@ const BETWEEN_NODES: &str = "it is about connections between nodes; set it in tl
 pub(super) static KEYS: &[Key] = &[
     key("auto_config.authorization.enabled", Bool, Served),
     key("auto_config.authorization.static.allow_reuse", Bool, RefusedUnless("true", REUSE)),
-    key("auto_config.authorization.static.bound_audiences", List, Served),
+    key("auto_config.authorization.static.bound_audiences", TEXTS, Served),
     key("auto_config.authorization.static.bound_issuer", Text, Served),
-    key("auto_config.authorization.static.claim_assertions", List, Served),
-    key("auto_config.authorization.static.claim_mappings", TextMap, Served),
+    key("auto_config.authorization.static.claim_assertions", TEXTS, Served),
+    key("auto_config.authorization.static.claim_mappings", TEXT_MAP, Served),
     key("auto_config.authorization.static.clock_skew_leeway", Text, Served),
     key("auto_config.authorization.static.expiration_leeway", Text, Served),
     key("auto_config.authorization.static.jwks_ca_cert", Text, Served),
     key("auto_config.authorization.static.jwks_url", Text, Served),
-    key("auto_config.authorization.static.jwt_supported_algs", List, Served),
-    key("auto_config.authorization.static.jwt_validation_pub_keys", List, Served),
-    key("auto_config.authorization.static.list_claim_mappings", TextMap, Served),
+    key("auto_config.authorization.static.jwt_supported_algs", TEXTS, Served),
+    key("auto_config.authorization.static.jwt_validation_pub_keys", TEXTS, Served),
+    key("auto_config.authorization.static.list_claim_mappings", TEXT_MAP, Served),
     key("auto_config.authorization.static.not_before_leeway", Text, Served),
     key("auto_config.authorization.static.oidc_discovery_ca_cert", Text, Served),
     key("auto_config.authorization.static.oidc_discovery_url", Text, Served),
-    key("auto_config.dns_sans", List, Served),
+    key("auto_config.dns_sans", TEXTS, Served),
     key("auto_config.enabled", Bool, Served),
     key("auto_config.intro_token", Text, Served),
     key("auto_config.intro_token_file", Text, Served),
-    key("auto_config.ip_sans", List, Served),
-    key("auto_config.server_addresses", List, Served),
+    key("auto_config.ip_sans", TEXTS, Served),
+    key("auto_config.server_addresses", TEXTS, Served),
     key("auto_encrypt.allow_tls", Bool, Served),
-    key("auto_encrypt.dns_san", List, Served),
-    key("auto_encrypt.ip_san", List, Served),
+    key("auto_encrypt.dns_san", TEXTS, Served),
+    key("auto_encrypt.ip_san", TEXTS, Served),
     key("auto_encrypt.tls", Bool, Served),
     key("ca_file", Text, Renamed("tls.defaults.ca_file")),
     key("ca_path", Text, Renamed("tls.defaults.ca_path")),

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::table::{self, Fate, Setting};
-use crate::{Kind, blocks, keys};
+use crate::{Shape, blocks, keys};
 
 const MARK: &str = "documentation -->\n";
 
@@ -38,8 +38,8 @@ fn served_keys_become_keys_of_the_block_of_the_same_kind() {
     for setting in table::all() {
         let (key, kind) = match setting.fate {
             Fate::Same(key) | Fate::Widened(key, _) => (key, setting.kind),
-            Fate::Time(key, _) => (key, Kind::Duration),
-            Fate::Hooks(key) => (key, Kind::Blocks(&blocks::HOOK)),
+            Fate::Time(key, _) => (key, Shape::Duration),
+            Fate::Hooks(key) => (key, Shape::List(&Shape::Record(blocks::HOOK))),
             _ => continue,
         };
         assert_eq!(keys::find(&format!("failover.{key}")).map(|key| key.kind), Some(kind), "{}", setting.name);

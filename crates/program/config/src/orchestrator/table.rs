@@ -4,17 +4,19 @@
 
 mod unserved;
 
+use quorate_base::schema::Shape::{self, Bool, Int, Text};
+use quorate_base::schema::{TEXT_MAP, TEXTS};
+
 use self::Fate::{
     Hooks, NoEffect, NoEffectUnless, Refused, RefusedIfOff, RefusedUnless, Same, Time, Translated, Widened,
 };
 use super::translate::{self, Translate};
-use crate::Kind::{self, Bool, Int, List, Text, TextMap};
 
 /// A key of orchestrator.
 #[derive(Clone, Copy)]
 pub(super) struct Setting {
     pub(super) name: &'static str,
-    pub(super) kind: Kind,
+    pub(super) kind: Shape,
     pub(super) fate: Fate,
 }
 
@@ -53,7 +55,7 @@ pub(super) fn all() -> impl Iterator<Item = Setting> {
         .chain(unserved::all())
 }
 
-const fn key(name: &'static str, kind: Kind, fate: Fate) -> Setting {
+const fn key(name: &'static str, kind: Shape, fate: Fate) -> Setting {
     Setting { name, kind, fate }
 }
 
@@ -84,16 +86,16 @@ static DATABASES: &[Setting] = &[
 
 #[rustfmt::skip]
 static DISCOVERY: &[Setting] = &[
-    key("DiscoverySeeds", List, Translated("`seeds`", translate::seeds)),
+    key("DiscoverySeeds", TEXTS, Translated("`seeds`", translate::seeds)),
     key("DefaultInstancePort", Int, Translated("the port of seeds that name none", translate::elsewhere)),
     key("InstancePollSeconds", Int, Time("probe_interval", "s")),
     key("UnseenInstanceForgetHours", Int, Time("forget_after", "h")),
     key("ReasonableReplicationLagSeconds", Int, Time("lag_max", "s")),
-    key("DiscoveryIgnoreHostnameFilters", List, Same("ignore")),
-    key("DiscoveryIgnoreMasterHostnameFilters", List, Widened("ignore", ANY_ROLE)),
-    key("DiscoveryIgnoreReplicaHostnameFilters", List, Widened("ignore", ANY_ROLE)),
-    key("DiscoveryIgnoreReplicationUsernameFilters", List, Refused("such replicas would be discovered, and might be promoted; name their hosts in ignore")),
-    key("ClusterNameToAlias", TextMap, Translated("`aliases`, in the order of the patterns", translate::aliases)),
+    key("DiscoveryIgnoreHostnameFilters", TEXTS, Same("ignore")),
+    key("DiscoveryIgnoreMasterHostnameFilters", TEXTS, Widened("ignore", ANY_ROLE)),
+    key("DiscoveryIgnoreReplicaHostnameFilters", TEXTS, Widened("ignore", ANY_ROLE)),
+    key("DiscoveryIgnoreReplicationUsernameFilters", TEXTS, Refused("such replicas would be discovered, and might be promoted; name their hosts in ignore")),
+    key("ClusterNameToAlias", TEXT_MAP, Translated("`aliases`, in the order of the patterns", translate::aliases)),
     key("DataCenterPattern", Text, Same("labels.datacenter_pattern")),
     key("RegionPattern", Text, Same("labels.region_pattern")),
     key("PhysicalEnvironmentPattern", Text, Same("labels.environment_pattern")),
@@ -111,10 +113,10 @@ static DISCOVERY: &[Setting] = &[
 
 #[rustfmt::skip]
 static RECOVERY: &[Setting] = &[
-    key("RecoverMasterClusterFilters", List, Same("recover_primaries")),
-    key("RecoverIntermediateMasterClusterFilters", List, Same("recover_intermediates")),
-    key("RecoveryIgnoreHostnameFilters", List, Same("never_recover")),
-    key("PromotionIgnoreHostnameFilters", List, Same("never_promote")),
+    key("RecoverMasterClusterFilters", TEXTS, Same("recover_primaries")),
+    key("RecoverIntermediateMasterClusterFilters", TEXTS, Same("recover_intermediates")),
+    key("RecoveryIgnoreHostnameFilters", TEXTS, Same("never_recover")),
+    key("PromotionIgnoreHostnameFilters", TEXTS, Same("never_promote")),
     key("RecoverNonWriteableMaster", Bool, Same("recover_read_only")),
     key("RecoverLockedSemiSyncMaster", Bool, Same("recover_semi_sync")),
     key("EnforceExactSemiSyncReplicas", Bool, Same("enforce_semi_sync_count")),
@@ -138,15 +140,15 @@ static RECOVERY: &[Setting] = &[
 
 #[rustfmt::skip]
 static HOOKS: &[Setting] = &[
-    key("OnFailureDetectionProcesses", List, Hooks("hooks.detection")),
-    key("PreGracefulTakeoverProcesses", List, Hooks("hooks.pre_takeover")),
-    key("PreFailoverProcesses", List, Hooks("hooks.pre_failover")),
-    key("PostMasterFailoverProcesses", List, Hooks("hooks.post_primary")),
-    key("PostIntermediateMasterFailoverProcesses", List, Hooks("hooks.post_intermediate")),
-    key("PostFailoverProcesses", List, Hooks("hooks.post_failover")),
-    key("PostUnsuccessfulFailoverProcesses", List, Hooks("hooks.post_failure")),
-    key("PostGracefulTakeoverProcesses", List, Hooks("hooks.post_takeover")),
-    key("PostTakeMasterProcesses", List, Hooks("hooks.post_take_primary")),
+    key("OnFailureDetectionProcesses", TEXTS, Hooks("hooks.detection")),
+    key("PreGracefulTakeoverProcesses", TEXTS, Hooks("hooks.pre_takeover")),
+    key("PreFailoverProcesses", TEXTS, Hooks("hooks.pre_failover")),
+    key("PostMasterFailoverProcesses", TEXTS, Hooks("hooks.post_primary")),
+    key("PostIntermediateMasterFailoverProcesses", TEXTS, Hooks("hooks.post_intermediate")),
+    key("PostFailoverProcesses", TEXTS, Hooks("hooks.post_failover")),
+    key("PostUnsuccessfulFailoverProcesses", TEXTS, Hooks("hooks.post_failure")),
+    key("PostGracefulTakeoverProcesses", TEXTS, Hooks("hooks.post_takeover")),
+    key("PostTakeMasterProcesses", TEXTS, Hooks("hooks.post_take_primary")),
     key("ProcessesShellCommand", Text, Same("hooks.shell")),
 ];
 
@@ -171,14 +173,14 @@ static API: &[Setting] = &[
     key("HTTPAuthUser", Text, Translated("the user for `basic` and `multi`", translate::elsewhere)),
     key("HTTPAuthPassword", Text, Translated("the password of that user; **refused** without `AuthenticationMethod`", translate::api_password)),
     key("AuthUserHeader", Text, Same("api.proxy_header")),
-    key("PowerAuthUsers", List, Translated("the users who may write, for `proxy`", translate::elsewhere)),
-    key("PowerAuthGroups", List, Refused("groups get no permissions; name their members in PowerAuthUsers")),
+    key("PowerAuthUsers", TEXTS, Translated("the users who may write, for `proxy`", translate::elsewhere)),
+    key("PowerAuthGroups", TEXTS, Refused("groups get no permissions; name their members in PowerAuthUsers")),
     key("UseSSL", Bool, Same("api.tls")),
     key("UseMutualTLS", Bool, Same("api.verify_incoming")),
     key("SSLCAFile", Text, Same("api.ca_file")),
     key("SSLCertFile", Text, Same("api.cert_file")),
     key("SSLPrivateKeyFile", Text, Same("api.key_file")),
-    key("SSLValidOUs", List, Refused("every certificate of the CA would be accepted; use a CA only for these clients")),
+    key("SSLValidOUs", TEXTS, Refused("every certificate of the CA would be accepted; use a CA only for these clients")),
     key("SSLSkipVerify", Bool, NoEffectUnless(false, "with UseMutualTLS, the certificates of clients are always checked")),
     key("StatusOUVerify", Bool, NoEffectUnless(true, "with UseMutualTLS, every route needs a certificate")),
 ];
@@ -191,8 +193,8 @@ static MISSING: &[Setting] = &[
     key("AutoPseudoGTID", Bool, Refused(NO_PSEUDO_GTID)),
     key("PseudoGTIDPattern", Text, Refused(NO_PSEUDO_GTID)),
     key("GraphiteAddr", Text, Refused("metrics are not sent to Graphite; use the agent's telemetry")),
-    key("OSCIgnoreHostnameFilters", List, Refused("such replicas would be recommended for schema changes all the same")),
-    key("ProblemIgnoreHostnameFilters", List, Refused("the problems of such servers would be listed all the same; give them a downtime")),
+    key("OSCIgnoreHostnameFilters", TEXTS, Refused("such replicas would be recommended for schema changes all the same")),
+    key("ProblemIgnoreHostnameFilters", TEXTS, Refused("the problems of such servers would be listed all the same; give them a downtime")),
     key("ReasonableLockedSemiSyncMasterSeconds", Int, Refused("a locked primary has no waiting time of its own; see delay")),
     key("ServeAgentsHttp", Bool, Refused("orchestrator-agent is not supported")),
     key("SnapshotTopologiesIntervalHours", Int, Refused("past topologies are not kept")),

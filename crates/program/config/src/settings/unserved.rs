@@ -5,14 +5,14 @@ use serde_json::Value;
 
 use super::Resolver;
 use crate::entry::asks;
-use crate::{Finding, Kind, Treatment};
+use crate::{Finding, Shape, Treatment};
 
 impl Resolver<'_> {
     /// Refuses durations that can't be read, even where they would have no effect. Those in files were checked when
     /// they were read; only those from flags remain.
     pub(super) fn check_durations(&self) {
         for (path, entry) in self.merged {
-            if let (Kind::Duration, Some(text)) = (entry.key.kind, entry.value.as_str())
+            if let (Shape::Duration, Some(text)) = (entry.key.kind, entry.value.as_str())
                 && let Err(problem) = GoDuration::parse(text)
             {
                 self.report(path, problem);

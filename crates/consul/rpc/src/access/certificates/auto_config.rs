@@ -1,37 +1,46 @@
 //! The messages of `auto_config`. They are protobuf, and Consul's agent saves the response as JSON.
 
+use quorate_base::schema::Shape::{Bool, List, Record, Text};
+use quorate_base::schema::{Field, TEXTS, tagged};
 use quorate_protocol::Grant;
 use quorate_state::Secret;
 use serde_json::{Value as Json, json};
 
 use super::grant;
 use super::grant::InvalidGrant;
-use crate::protobuf::Type::{Flag, Message, Repeated, Text};
-use crate::protobuf::{self, Schema};
+use crate::protobuf;
 
 /// The longest response. One with ten roots has about 20 KB.
 const RESPONSE_BYTES_MAX: usize = 256 << 10;
 
-const RESPONSE: Schema = &[
-    (1, "Config", Message(&[(5, "ACL", Message(ACL)), (7, "Gossip", Message(GOSSIP))])),
-    (2, "CARoots", Message(&[(3, "Roots", Repeated(&Message(&[(8, "RootCert", Text), (12, "Active", Flag)])))])),
-    (3, "Certificate", Message(&[(2, "CertPEM", Text)])),
+const RESPONSE: &[Field] = &[
+    tagged(1, "Config", Record(&[tagged(5, "ACL", Record(ACL)), tagged(7, "Gossip", Record(GOSSIP))])),
+    tagged(
+        2,
+        "CARoots",
+        Record(&[tagged(3, "Roots", List(&Record(&[tagged(8, "RootCert", Text), tagged(12, "Active", Bool)])))]),
+    ),
+    tagged(3, "Certificate", Record(&[tagged(2, "CertPEM", Text)])),
 ];
 
-pub(crate) const ACL: Schema = &[
-    (1, "Enabled", Flag),
-    (2, "PolicyTTL", Text),
-    (3, "RoleTTL", Text),
-    (4, "TokenTTL", Text),
-    (5, "DownPolicy", Text),
-    (6, "DefaultPolicy", Text),
-    (7, "EnableKeyListPolicy", Flag),
-    (8, "Tokens", Message(&[(5, "Agent", Text)])),
+pub(crate) const ACL: &[Field] = &[
+    tagged(1, "Enabled", Bool),
+    tagged(2, "PolicyTTL", Text),
+    tagged(3, "RoleTTL", Text),
+    tagged(4, "TokenTTL", Text),
+    tagged(5, "DownPolicy", Text),
+    tagged(6, "DefaultPolicy", Text),
+    tagged(7, "EnableKeyListPolicy", Bool),
+    tagged(8, "Tokens", Record(&[tagged(5, "Agent", Text)])),
 ];
 
-pub(crate) const GOSSIP: Schema = &[
-    (1, "Encryption", Message(&[(1, "Key", Text), (2, "VerifyIncoming", Flag), (3, "VerifyOutgoing", Flag)])),
-    (2, "RetryJoinLAN", Repeated(&Text)),
+pub(crate) const GOSSIP: &[Field] = &[
+    tagged(
+        1,
+        "Encryption",
+        Record(&[tagged(1, "Key", Text), tagged(2, "VerifyIncoming", Bool), tagged(3, "VerifyOutgoing", Bool)]),
+    ),
+    tagged(2, "RetryJoinLAN", TEXTS),
 ];
 
 /// What an agent takes from a response's `Config`, and its key in a configuration file.

@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_base::schema::Shape::{Embedded, Int, Record};
+use quorate_base::schema::catalog::INSTANCE;
+use quorate_base::schema::{Field, tagged};
 use quorate_grpc::put_message;
 use quorate_protocol::feed::Patch;
 use quorate_protocol::{Indexed, Instance, Refusal};
@@ -10,7 +13,7 @@ use quorate_state::Index;
 use serde_json::{Value as Json, json};
 
 use crate::protobuf::{self, put_bytes, put_number};
-use crate::serve::{entries, schema};
+use crate::serve::entries;
 
 /// The longest batch of several events. Agents refuse a message of more than 4 MiB.
 const BATCH_BYTES_MAX: usize = 3 << 20;
@@ -22,6 +25,10 @@ const NEW_SNAPSHOT_TO_FOLLOW: u64 = 3;
 const BATCH: u64 = 4;
 /// The field of a batch.
 const EVENTS: u64 = 1;
+
+/// An event within a batch.
+const BATCHED: &[Field] = &[tagged(10, "ServiceHealth", Embedded(CHANGE))];
+const CHANGE: &[Field] = &[tagged(1, "Op", Int), tagged(2, "Instance", Record(INSTANCE))];
 
 /// The next version of a service.
 pub(super) enum Update {
@@ -134,7 +141,7 @@ impl Events {
 
     fn add(&mut self, change: Change, instance: Json) {
         let update = Json::from_iter([("Op", Json::from(change as u8)), ("Instance", instance)]);
-        let event = protobuf::encode(&update, schema::EVENT);
+        let event = protobuf::encode(&update, BATCHED);
         if self.batch.len() + event.len() > BATCH_BYTES_MAX {
             self.put_batch(self.from);
         }
@@ -158,21 +165,21 @@ impl Events {
 
 #[cfg(test)]
 mod tests {
+    use quorate_base::schema::Shape::{Bool, List, Text};
     use quorate_grpc::take_message;
     use quorate_protocol::Answer;
     use quorate_protocol::feed::RowId;
     use quorate_state::{Node, Service};
 
     use super::*;
-    use crate::protobuf::Schema;
-    use crate::protobuf::Type::{Flag, Message, Number, Repeated, Text};
 
-    const UPDATE: Schema = &[(1, "Op", Number), (2, "Of", Message(&[(1, "Node", Message(&[(2, "Name", Text)]))]))];
-    const EVENT: Schema = &[
-        (1, "Index", Number),
-        (2, "end", Flag),
-        (3, "reset", Flag),
-        (4, "Batch", Message(&[(1, "Events", Repeated(&Message(&[(10, "Update", Message(UPDATE))])))])),
+    const UPDATE: &[Field] =
+        &[tagged(1, "Op", Int), tagged(2, "Of", Record(&[tagged(1, "Node", Record(&[tagged(2, "Name", Text)]))]))];
+    const EVENT: &[Field] = &[
+        tagged(1, "Index", Int),
+        tagged(2, "end", Bool),
+        tagged(3, "reset", Bool),
+        tagged(4, "Batch", Record(&[tagged(1, "Events", List(&Record(&[tagged(10, "Update", Record(UPDATE))])))])),
     ];
 
     fn on(node: &str, address: &str) -> Instance {

@@ -8,6 +8,8 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
+use quorate_base::schema::Shape::{Bool, Int, Record, Text};
+use quorate_base::schema::{Field, tagged};
 use quorate_grpc::{Call, Code, Status};
 use quorate_protocol::{Caller, HealthQuery, Query, Refusal};
 use tokio::time::sleep;
@@ -18,7 +20,7 @@ use crate::protobuf;
 use crate::request::CALL_BYTES;
 use crate::serve::context::Context;
 use crate::serve::peer::ConsulPeer;
-use crate::serve::{refusal, schema};
+use crate::serve::refusal;
 
 const METHOD: &str = "/subscribe.StateChangeSubscription/Subscribe";
 /// How the methods of cluster peering begin, and their error. The web UI looks for its last words.
@@ -26,6 +28,27 @@ const PEERING: &str = "/hashicorp.consul.internal.peering.";
 const NO_PEERING: &str = "Quorate does not serve cluster peering: peering must be enabled to use this endpoint";
 /// The longest request. It has a token and two names.
 const REQUEST_BYTES_MAX: usize = 4 << 10;
+
+/// The topics that client agents use.
+const HEALTH: u64 = 1;
+const MESH_HEALTH: u64 = 2;
+
+/// Agents before 1.13, which may ask through a different datacenter, put the subject's fields at the top.
+const REQUEST: &[Field] = &[
+    tagged(1, "Topic", Int),
+    tagged(2, "Key", Text),
+    tagged(3, "Token", Text),
+    tagged(4, "Index", Int),
+    tagged(5, "Datacenter", Text),
+    tagged(6, "Namespace", Text),
+    tagged(7, "Partition", Text),
+    tagged(8, "PeerName", Text),
+    tagged(9, "Wildcard", Bool),
+    tagged(10, "Subject", Record(SUBJECT)),
+];
+
+const SUBJECT: &[Field] =
+    &[tagged(1, "Key", Text), tagged(2, "Namespace", Text), tagged(3, "Partition", Text), tagged(4, "PeerName", Text)];
 
 /// Serves a stream until it fails or the agent cancels it.
 pub(super) async fn serve(peer: &Arc<ConsulPeer>, mut call: Call) {
@@ -48,7 +71,7 @@ async fn follow(peer: &Arc<ConsulPeer>, call: &mut Call) -> Result<Infallible, S
         return Err(Status::new(Code::Unimplemented, reason));
     }
     let request = call.receive_only(REQUEST_BYTES_MAX).await?;
-    if let Some(number) = protobuf::unknown_field(&request, schema::REQUEST) {
+    if let Some(number) = protobuf::unknown_field(&request, REQUEST) {
         let refusal = Refusal::UnknownField(number.to_string());
         peer.shared.unsupported.note(METHOD, &refusal, peer.address);
         return Err(Status::new(Code::InvalidArgument, refusal));
@@ -87,7 +110,7 @@ fn refused(refusal: Refusal) -> Status {
 
 fn read(context: &Context, request: &[u8]) -> Result<(Source, Sent), Status> {
     let invalid = |reason| Status::new(Code::InvalidArgument, reason);
-    let request = protobuf::decode(request, schema::REQUEST).ok_or_else(|| invalid("the request is not protobuf"))?;
+    let request = protobuf::decode(request, REQUEST).ok_or_else(|| invalid("the request is not protobuf"))?;
     let subject = if request["Subject"].is_null() { &request } else { &request["Subject"] };
     let [token, datacenter] = ["Token", "Datacenter"].map(|name| request[name].as_str().unwrap_or_default());
     let [service, peer, scope @ ..] =
@@ -100,8 +123,8 @@ fn read(context: &Context, request: &[u8]) -> Result<(Source, Sent), Status> {
     }
     let health = HealthQuery { service: service.into(), is_imported: !peer.is_empty(), ..HealthQuery::default() };
     let query = match request["Topic"].as_u64() {
-        Some(schema::HEALTH) => Query::Health(health.into()),
-        Some(schema::MESH_HEALTH) => Query::MeshHealth(health.into()),
+        Some(HEALTH) => Query::Health(health.into()),
+        Some(MESH_HEALTH) => Query::MeshHealth(health.into()),
         _ => return Err(invalid("Quorate's servers stream only the health of services")),
     };
     let context = context.by(Caller::with_token(token)).to(datacenter);

@@ -7,7 +7,7 @@ use std::path::Path;
 use super::flags_of;
 use quorate_config::keys::is_reloaded;
 use quorate_config::keys::{self, Key};
-use quorate_config::{Kind, Treatment};
+use quorate_config::{Shape, Treatment};
 
 /// Keys that Consul does not have.
 const OWN: &[&str] = &[
@@ -33,15 +33,15 @@ const MEANINGS: &str = include_str!("../../../../config/keys.txt");
 
 const MARK: &str = "documentation -->\n";
 
-fn kind(kind: Kind) -> &'static str {
+fn kind(kind: Shape) -> &'static str {
     match kind {
-        Kind::Bool => "bool",
-        Kind::Int => "integer",
-        Kind::Float => "number",
-        Kind::Text => "text",
-        Kind::List => "list",
-        Kind::TextMap => "map",
-        Kind::Duration => "duration",
+        Shape::Bool => "bool",
+        Shape::Int => "integer",
+        Shape::Float => "number",
+        Shape::Text => "text",
+        Shape::List(Shape::Text) => "list",
+        Shape::Map(Shape::Text) => "map",
+        Shape::Duration => "duration",
         _ => "block",
     }
 }

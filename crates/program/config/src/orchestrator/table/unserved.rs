@@ -1,10 +1,10 @@
 //! The keys of orchestrator that change neither safety nor results, by the reason. Their values are not looked at.
 
 use super::Fate::NoEffect;
-use super::{Kind, Setting, key};
+use super::{Setting, Shape, key};
 
 pub(super) fn all() -> impl Iterator<Item = Setting> {
-    REASONS.iter().flat_map(|(why, names)| names.split_whitespace().map(|name| key(name, Kind::Any, NoEffect(why))))
+    REASONS.iter().flat_map(|(why, names)| names.split_whitespace().map(|name| key(name, Shape::Any, NoEffect(why))))
 }
 
 /// Each reason with the names of its keys.

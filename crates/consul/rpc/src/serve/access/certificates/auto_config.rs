@@ -2,6 +2,9 @@
 
 use quorate_archive::structs::Wire as _;
 use quorate_base::msgpack::Value;
+use quorate_base::schema::Shape::{Bool, Duration as Time, Embedded, Int, List, Record, Text};
+use quorate_base::schema::catalog::STAMP;
+use quorate_base::schema::{Field, TEXTS, tagged};
 use quorate_protocol::{Refusal, calls};
 use quorate_state::ServiceRoot;
 use serde_json::{Value as Json, json};
@@ -10,71 +13,72 @@ use super::ca::Roots;
 use super::sign::{Issued, configured_roots, newcomer, ns};
 use crate::access::auto_config::{ACL, GOSSIP, SETTINGS};
 use crate::fields::Binary;
-use crate::protobuf::Type::{Duration as Time, Embedded, Flag, Message, Number, Repeated, Text};
-use crate::protobuf::{self, Schema};
+use crate::protobuf;
 use crate::serve::context::{Context, Outcome, Output};
 
-const REQUEST: Schema = &[
-    (1, "Datacenter", Text),
-    (2, "Node", Text),
-    (4, "Segment", Text),
-    (5, "JWT", Text),
-    (7, "CSR", Text),
-    (8, "Partition", Text),
+const REQUEST: &[Field] = &[
+    tagged(1, "Datacenter", Text),
+    tagged(2, "Node", Text),
+    tagged(4, "Segment", Text),
+    tagged(5, "JWT", Text),
+    tagged(7, "CSR", Text),
+    tagged(8, "Partition", Text),
 ];
 
-const RESPONSE: Schema = &[
-    (1, "Config", Message(CONFIG)),
-    (2, "CARoots", Message(ROOTS)),
-    (3, "Certificate", Message(CERTIFICATE)),
-    (4, "ExtraCACertificates", Repeated(&Text)),
+const RESPONSE: &[Field] = &[
+    tagged(1, "Config", Record(CONFIG)),
+    tagged(2, "CARoots", Record(ROOTS)),
+    tagged(3, "Certificate", Record(CERTIFICATE)),
+    tagged(4, "ExtraCACertificates", TEXTS),
 ];
 
-const CONFIG: Schema = &[
-    (1, "Datacenter", Text),
-    (2, "PrimaryDatacenter", Text),
-    (3, "NodeName", Text),
-    (5, "ACL", Message(ACL)),
-    (7, "Gossip", Message(GOSSIP)),
-    (8, "TLS", Message(&[(1, "VerifyOutgoing", Flag), (2, "VerifyServerHostname", Flag)])),
+const CONFIG: &[Field] = &[
+    tagged(1, "Datacenter", Text),
+    tagged(2, "PrimaryDatacenter", Text),
+    tagged(3, "NodeName", Text),
+    tagged(5, "ACL", Record(ACL)),
+    tagged(7, "Gossip", Record(GOSSIP)),
+    tagged(8, "TLS", Record(&[tagged(1, "VerifyOutgoing", Bool), tagged(2, "VerifyServerHostname", Bool)])),
 ];
 
-const ROOTS: Schema = &[
-    (1, "ActiveRootID", Text),
-    (2, "TrustDomain", Text),
-    (3, "Roots", Repeated(&Message(ROOT))),
-    (4, "QueryMeta", Message(&[(1, "Index", Number), (2, "LastContact", Time), (3, "KnownLeader", Flag)])),
+const ROOTS: &[Field] = &[
+    tagged(1, "ActiveRootID", Text),
+    tagged(2, "TrustDomain", Text),
+    tagged(3, "Roots", List(&Record(ROOT))),
+    tagged(
+        4,
+        "QueryMeta",
+        Record(&[tagged(1, "Index", Int), tagged(2, "LastContact", Time), tagged(3, "KnownLeader", Bool)]),
+    ),
 ];
 
-const ROOT: Schema = &[
-    (1, "ID", Text),
-    (2, "Name", Text),
-    (3, "SerialNumber", Number),
-    (4, "SigningKeyID", Text),
-    (5, "ExternalTrustDomain", Text),
-    (6, "NotBefore", Time),
-    (7, "NotAfter", Time),
-    (8, "RootCert", Text),
-    (9, "IntermediateCerts", Repeated(&Text)),
-    (12, "Active", Flag),
-    (13, "RotatedOutAt", Time),
-    (14, "PrivateKeyType", Text),
-    (15, "PrivateKeyBits", Number),
-    (16, "RaftIndex", Embedded(INDEXES)),
+const ROOT: &[Field] = &[
+    tagged(1, "ID", Text),
+    tagged(2, "Name", Text),
+    tagged(3, "SerialNumber", Int),
+    tagged(4, "SigningKeyID", Text),
+    tagged(5, "ExternalTrustDomain", Text),
+    tagged(6, "NotBefore", Time),
+    tagged(7, "NotAfter", Time),
+    tagged(8, "RootCert", Text),
+    tagged(9, "IntermediateCerts", TEXTS),
+    tagged(12, "Active", Bool),
+    tagged(13, "RotatedOutAt", Time),
+    tagged(14, "PrivateKeyType", Text),
+    tagged(15, "PrivateKeyBits", Int),
+    tagged(16, "RaftIndex", Embedded(STAMP)),
 ];
 
-const CERTIFICATE: Schema = &[
-    (1, "SerialNumber", Text),
-    (2, "CertPEM", Text),
-    (6, "Agent", Text),
-    (7, "AgentURI", Text),
-    (8, "ValidAfter", Time),
-    (9, "ValidBefore", Time),
-    (10, "EnterpriseMeta", Message(&[])),
-    (11, "RaftIndex", Embedded(INDEXES)),
+const CERTIFICATE: &[Field] = &[
+    tagged(1, "SerialNumber", Text),
+    tagged(2, "CertPEM", Text),
+    tagged(6, "Agent", Text),
+    tagged(7, "AgentURI", Text),
+    tagged(8, "ValidAfter", Time),
+    tagged(9, "ValidBefore", Time),
+    tagged(10, "EnterpriseMeta", Record(&[])),
+    tagged(11, "RaftIndex", Embedded(STAMP)),
 ];
-
-const INDEXES: Schema = &[(1, "CreateIndex", Number), (2, "ModifyIndex", Number)];
 
 pub(super) async fn introduce(context: &Context, arguments: &Value<'_>) -> Outcome {
     let malformed = || Refusal::Rejected("the request is not valid protobuf".to_owned());
