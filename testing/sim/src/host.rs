@@ -12,10 +12,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use quorate_base::MemoryDisk;
 use quorate_base::host::{Host, Random, Spawn, Task, WallClock};
 use quorate_base::panics::OrAbort as _;
-use quorate_fakes::MemoryNetwork;
+use quorate_fakes::{FaultyDisk, MemoryNetwork};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep};
@@ -41,7 +40,7 @@ const EPOCH_MS: u64 = 1_700_000_000_000;
 
 impl Life {
     /// Starts a life on a disk and at an address. `started` is when the simulation began.
-    pub fn new(seed: u64, disk: &MemoryDisk, network: &MemoryNetwork, address: IpAddr, started: Instant) -> Self {
+    pub fn new(seed: u64, disk: &FaultyDisk, network: &MemoryNetwork, address: IpAddr, started: Instant) -> Self {
         let mut random = fastrand::Rng::with_seed(seed);
         let alive = disk.switch_on();
         let skew_ms = AtomicI64::new(random.i64(-SKEW_MS_MAX..=SKEW_MS_MAX));

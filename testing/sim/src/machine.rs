@@ -4,9 +4,9 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Mutex};
 
-use quorate_base::MemoryDisk;
 use quorate_base::panics::OrAbort as _;
 use quorate_consensus::{LogId, Membership};
+use quorate_fakes::FaultyDisk;
 use quorate_node::Handle;
 use quorate_protocol::NodeId;
 use quorate_state::{FORMAT_BASELINE, Format};
@@ -41,7 +41,7 @@ pub struct Machine {
     pub id: NodeId,
     /// Whether the node is a server, and not a client agent.
     pub is_server: bool,
-    pub disk: MemoryDisk,
+    pub disk: FaultyDisk,
     pub(crate) address: IpAddr,
     /// Whether the disk is healthy.
     pub(crate) is_disk_sound: bool,
@@ -131,8 +131,8 @@ impl Machine {
     }
 }
 
-pub(crate) fn empty_disk(seed: u64) -> MemoryDisk {
-    let disk = MemoryDisk::simulated(seed);
+pub(crate) fn empty_disk(seed: u64) -> FaultyDisk {
+    let disk = FaultyDisk::simulated(seed);
     disk.set_capacity(DISK_BYTES);
     disk
 }

@@ -15,9 +15,8 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use quorate_base::MemoryDisk;
-use quorate_base::memory_disk::Operation;
 use quorate_consensus::*;
+use quorate_fakes::{FaultyDisk, Operation};
 
 /// How many different values the state has. Each snapshot has them all.
 const VALUES: u64 = 2000;
@@ -110,7 +109,7 @@ impl Transport for Port {
 }
 
 async fn start(net: &Net, id: NodeId) -> Server {
-    let disk = MemoryDisk::default();
+    let disk = FaultyDisk::default();
     disk.set_hook(|operation, _| {
         if operation == Operation::Sync {
             std::thread::sleep(Duration::from_millis(1));

@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use quorate_base::{Disk, Host, MemoryDisk, Random};
+use quorate_base::{Disk, Host, Random};
+use quorate_fakes::FaultyDisk;
 use quorate_transcript::{contents, fixtures, frozen};
 
 use crate::application::SnapshotRecords;
@@ -34,7 +35,7 @@ impl Random for Counting {
     }
 }
 
-fn host(disk: &MemoryDisk) -> Host {
+fn host(disk: &FaultyDisk) -> Host {
     Host { random: Arc::new(Counting(AtomicU64::new(0x51))), ..disk.host() }
 }
 
@@ -119,7 +120,7 @@ fn without_zeroes(bytes: &[u8]) -> &[u8] {
 
 #[test]
 fn a_directory_is_written_as_before() {
-    let disk = MemoryDisk::default();
+    let disk = FaultyDisk::default();
     write_directory(&host(&disk));
     let folder = fixtures(env!("CARGO_MANIFEST_DIR"), 1);
     let names = disk.list(Path::new(DIRECTORY)).unwrap();
@@ -133,8 +134,8 @@ fn a_directory_is_written_as_before() {
 }
 
 /// A disk with the data directory of this version.
-fn disk_of(version: u32) -> MemoryDisk {
-    let disk = MemoryDisk::default();
+fn disk_of(version: u32) -> FaultyDisk {
+    let disk = FaultyDisk::default();
     for (name, mut bytes) in contents(&fixtures(env!("CARGO_MANIFEST_DIR"), version)) {
         if name.ends_with(".log") {
             bytes.resize(SEGMENT_BYTES as usize, 0);

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_base::metrics::{Registry, Value};
-use quorate_base::{Disk, Host, MemoryDisk};
+use quorate_base::{Disk, Host};
 use quorate_consensus::*;
+use quorate_fakes::FaultyDisk;
 
 /// Keeps only the last command, like a single key that is overwritten again and again.
 #[derive(Clone, Default)]
@@ -61,11 +62,11 @@ impl Transport for Alone {
 const SEGMENT_BYTES: u64 = 256 << 10;
 const VALUE_BYTES: usize = 20 << 10;
 
-async fn start(disk: &MemoryDisk, adjust: fn(&mut Config)) -> (Consensus<Latest>, Latest) {
+async fn start(disk: &FaultyDisk, adjust: fn(&mut Config)) -> (Consensus<Latest>, Latest) {
     start_measured(disk, adjust, Registry::default()).await
 }
 
-async fn start_measured(disk: &MemoryDisk, adjust: fn(&mut Config), metrics: Registry) -> (Consensus<Latest>, Latest) {
+async fn start_measured(disk: &FaultyDisk, adjust: fn(&mut Config), metrics: Registry) -> (Consensus<Latest>, Latest) {
     let id = NodeId::from_u128(1);
     let mut config = Config { log_writer: LogWriter::Inline, metrics, ..Config::new(id, "/data") };
     config = config.with_segment_bytes(SEGMENT_BYTES);
@@ -101,11 +102,11 @@ async fn one_key_can_be_overwritten_for_ever_on_a_small_disk() {
     // doesn't fit next to the first, at others a third doesn't.
     for more_kib in (48..3 * 256).step_by(40) {
         let disk_bytes = SEGMENT_BYTES + (more_kib << 10);
-        overwrite_for_ever(&MemoryDisk::new(disk_bytes)).await;
+        overwrite_for_ever(&FaultyDisk::new(disk_bytes)).await;
     }
 }
 
-async fn overwrite_for_ever(disk: &MemoryDisk) {
+async fn overwrite_for_ever(disk: &FaultyDisk) {
     let (server, latest) = start(disk, |config| config.snapshot_after_log_bytes = 1 << 30).await;
     for number in 0..100 {
         write(&server, number).await;
@@ -124,7 +125,7 @@ async fn overwrite_for_ever(disk: &MemoryDisk) {
 
 #[tokio::test(start_paused = true)]
 async fn a_server_that_is_alone_keeps_no_log_from_before_its_snapshot() {
-    let disk = MemoryDisk::default();
+    let disk = FaultyDisk::default();
     let (server, _) = start(&disk, |_| {}).await;
     let mut most = 0;
     for number in 0..1000 {
@@ -161,7 +162,7 @@ fn measured(registry: &Registry, name: &str) -> f64 {
 
 #[tokio::test(start_paused = true)]
 async fn the_log_snapshots_and_roles_are_measured() {
-    let disk = MemoryDisk::new(3 * SEGMENT_BYTES + (64 << 10));
+    let disk = FaultyDisk::new(3 * SEGMENT_BYTES + (64 << 10));
     let registry = Registry::default();
     let (server, _) = start_measured(&disk, |config| config.snapshot_after_log_bytes = 1 << 30, registry.clone()).await;
     let read = |name| measured(&registry, name);

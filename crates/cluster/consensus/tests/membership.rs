@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use crate::support::load::Load;
 use crate::support::*;
-use quorate_base::{Disk, Host, MemoryDisk};
+use quorate_base::{Disk, Host};
 use quorate_consensus::*;
+use quorate_fakes::FaultyDisk;
 
 const fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
@@ -151,7 +152,7 @@ async fn a_server_whose_disk_was_replaced_is_noticed_and_can_be_added_again() {
     let id = cluster.ids[replaced];
     cluster.kill(replaced).await;
     load.run(ms(100)).await;
-    cluster.disks[replaced] = MemoryDisk::default();
+    cluster.disks[replaced] = FaultyDisk::default();
     cluster.restart(replaced).await;
     load.run(ms(1000)).await;
     assert!(cluster.server(leader).followers()[&id].has_lost_log);
@@ -229,7 +230,7 @@ async fn a_cluster_continues_from_one_disk() {
     assert!(matches!(outdated, recovery::RecoveryError::Changed));
 
     for position in cluster.others(left) {
-        cluster.disks[position] = MemoryDisk::default();
+        cluster.disks[position] = FaultyDisk::default();
         assert_eq!(cluster.disks[position].list(Path::new("/data")).unwrap(), Vec::<String>::new());
         cluster.restart(position).await;
         change(&cluster, add(&cluster, position)).await;

@@ -4,8 +4,8 @@
 use std::time::{Duration, Instant};
 
 use crate::support::*;
-use quorate_base::memory_disk::Operation;
 use quorate_consensus::*;
+use quorate_fakes::Operation;
 
 /// Longer than the leader's lease, and several heartbeats.
 const SYNC: Duration = Duration::from_millis(400);
@@ -42,7 +42,7 @@ async fn a_leader_keeps_its_lease_while_all_disks_are_slow() {
     }
     assert_eq!(server.status().borrow().term, term);
     assert!(unconfirmed < 20, "reads were refused {unconfirmed} times in 4 s");
-    cluster.disks.iter().for_each(quorate_base::MemoryDisk::mend);
+    cluster.disks.iter().for_each(quorate_fakes::FaultyDisk::mend);
     server.shutdown().await;
     assert!(writing.await.unwrap() > 2);
 }

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use crate::support::{Memory, TIMEOUT, check, runnable, service};
 use quorate_agent::{Agent, AgentError, CheckDefinition, CheckSettings, ServiceDefinition, Settings};
-use quorate_base::{Disk, Host, MemoryDisk, OpenMode};
+use quorate_base::{Disk, Host, OpenMode};
+use quorate_fakes::FaultyDisk;
 use quorate_state::CheckStatus::{Critical, Passing, Warning};
 use quorate_state::{Check, CheckStatus, Node, Service};
 
 /// Starts an agent with its files on this disk.
 pub(crate) fn start(
-    disk: &Arc<MemoryDisk>,
+    disk: &Arc<FaultyDisk>,
     catalog: &Memory,
     services: Vec<ServiceDefinition>,
     checks: Vec<CheckDefinition>,
@@ -30,8 +31,8 @@ pub(crate) fn start(
     Agent::start(settings, host.clone(), host, Arc::new(catalog.clone()), services, checks).expect("it starts")
 }
 
-pub(crate) fn disk() -> Arc<MemoryDisk> {
-    Arc::new(MemoryDisk::new(64 << 20))
+pub(crate) fn disk() -> Arc<FaultyDisk> {
+    Arc::new(FaultyDisk::new(64 << 20))
 }
 
 fn state_of(agent: &Agent, id: &str) -> Option<(CheckStatus, String)> {
@@ -238,7 +239,7 @@ async fn registrations_replaced_by_a_file_do_not_return_without_it() {
 
 #[tokio::test]
 async fn a_file_that_can_not_be_written_does_not_delay_others() {
-    let disk = Arc::new(MemoryDisk::new(4096));
+    let disk = Arc::new(FaultyDisk::new(4096));
     let agent = start(&disk, &Memory::default(), Vec::new(), Vec::new());
     let large = serde_json::json!({"Name": "large", "Tags": ["x".repeat(8000)]}).to_string();
     let (before, failed, after) = tokio::join!(
@@ -263,7 +264,7 @@ async fn a_file_that_can_not_be_written_does_not_delay_others() {
 
 #[tokio::test]
 async fn a_full_disk_is_reported() {
-    let disk = Arc::new(MemoryDisk::new(64));
+    let disk = Arc::new(FaultyDisk::new(64));
     let agent = start(&disk, &Memory::default(), Vec::new(), Vec::new());
     let refused = agent
         .register_service(service(r#"{"Name":"web","Meta":{"k":"a value that is too long for it"}}"#), false)

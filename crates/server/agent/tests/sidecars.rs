@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_agent::{Agent, AgentError, ServiceDefinition};
-use quorate_base::MemoryDisk;
+use quorate_fakes::FaultyDisk;
 
 use crate::agent::{disk, start};
 use crate::support::{Held, Memory, check, service};
@@ -29,7 +29,7 @@ fn port(agent: &Agent, name: &str) -> Option<i64> {
 }
 
 /// Starts again, while no server can be reached.
-async fn restart(agent: &Agent, disk: &Arc<MemoryDisk>, names: &[&str]) -> Agent {
+async fn restart(agent: &Agent, disk: &Arc<FaultyDisk>, names: &[&str]) -> Agent {
     agent.settle().await;
     let catalog = Memory::default();
     catalog.with(|held| held.is_away = true);

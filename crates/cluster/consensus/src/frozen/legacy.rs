@@ -55,17 +55,17 @@ fn snapshot_file() -> Vec<u8> {
     file
 }
 
-fn bytes(disk: &MemoryDisk, path: &str) -> Vec<u8> {
+fn bytes(disk: &FaultyDisk, path: &str) -> Vec<u8> {
     disk.bytes(Path::new(path)).unwrap()
 }
 
-fn change(disk: &MemoryDisk, path: &str, how: impl FnOnce(&mut Vec<u8>)) {
+fn change(disk: &FaultyDisk, path: &str, how: impl FnOnce(&mut Vec<u8>)) {
     let mut content = bytes(disk, path);
     how(&mut content);
     disk.set_bytes(Path::new(path), content);
 }
 
-fn old_disk() -> MemoryDisk {
+fn old_disk() -> FaultyDisk {
     let disk = disk_of(1);
     change(&disk, FIRST, |file| *file = log_file(file));
     change(&disk, LAST, |file| *file = log_file(file));
@@ -74,12 +74,12 @@ fn old_disk() -> MemoryDisk {
     disk.copy()
 }
 
-fn all_files(disk: &MemoryDisk) -> Vec<(PathBuf, Option<Vec<u8>>)> {
+fn all_files(disk: &FaultyDisk) -> Vec<(PathBuf, Option<Vec<u8>>)> {
     disk.paths("").into_iter().map(|path| (path.clone(), disk.bytes(&path))).collect()
 }
 
 /// Opens the directory in the order in which a server does.
-fn start(disk: &MemoryDisk) -> Result<Log, StartError> {
+fn start(disk: &FaultyDisk) -> Result<Log, StartError> {
     let (store, reader) = SnapshotStore::open(disk.host(), Path::new(DIRECTORY))?;
     store.set_current(reader.expect("there is a snapshot"))?;
     let log = open_log(&disk.host())?;
@@ -89,7 +89,7 @@ fn start(disk: &MemoryDisk) -> Result<Log, StartError> {
 }
 
 /// Starts on the disk, which must then be exactly what today's code would have written.
-fn assert_converts(disk: &MemoryDisk, case: &str) {
+fn assert_converts(disk: &FaultyDisk, case: &str) {
     let log = start(disk).unwrap_or_else(|error| panic!("{case}: {error}"));
     assert_eq!(log.summary().vote, Some(vote()), "{case}");
     assert_eq!(log.read(0, u64::MAX, usize::MAX).unwrap(), entries(), "{case}");
@@ -101,7 +101,7 @@ fn assert_converts(disk: &MemoryDisk, case: &str) {
 }
 
 /// Calls `after` with a disk on which a start lost the power, for each step of that start.
-fn at_every_step(before: &MemoryDisk, mut after: impl FnMut(MemoryDisk, u64)) -> u64 {
+fn at_every_step(before: &FaultyDisk, mut after: impl FnMut(FaultyDisk, u64)) -> u64 {
     for step in 0.. {
         let disk = before.copy();
         disk.cut_power_after(step);

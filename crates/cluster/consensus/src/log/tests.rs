@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use proptest::prelude::*;
 use quorate_base::framing::head::FileKind;
-use quorate_base::memory_disk::{Gate, MemoryDisk, Operation};
+use quorate_fakes::{FaultyDisk, Gate, Operation};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 
 use super::*;
@@ -24,7 +24,7 @@ pub(crate) fn config(tail_bytes_max: usize) -> LogConfig {
     }
 }
 
-fn open(disk: &MemoryDisk) -> Result<Log, StartError> {
+fn open(disk: &FaultyDisk) -> Result<Log, StartError> {
     Log::open(disk.host(), config(2000), |_| Ok(()))
 }
 
@@ -122,7 +122,7 @@ fn op() -> impl Strategy<Value = Op> {
 
 /// Runs operations on a log and on a model of it, and compares the two after each.
 struct Run {
-    disk: MemoryDisk,
+    disk: FaultyDisk,
     log: Log,
     model: Model,
     term: u64,
@@ -131,7 +131,7 @@ struct Run {
 
 impl Run {
     fn new() -> Self {
-        let disk = MemoryDisk::simulated(0);
+        let disk = FaultyDisk::simulated(0);
         let log = open(&disk).unwrap();
         Self { disk, log, model: Model::default(), term: 1, crash: None }
     }
@@ -236,8 +236,8 @@ proptest! {
 }
 
 /// A log with three batches. Returns the disk, the file, and where each batch begins and the last one ends.
-fn three_batches() -> (MemoryDisk, PathBuf, Vec<usize>) {
-    let disk = MemoryDisk::simulated(0);
+fn three_batches() -> (FaultyDisk, PathBuf, Vec<usize>) {
+    let disk = FaultyDisk::simulated(0);
     let log = open(&disk).unwrap();
     let path = Path::new("/data").join(segment::name(0));
     let mut bounds = vec![segment::HEADER_BYTES as usize];
@@ -331,8 +331,8 @@ fn after_a_proper_close_damage_to_the_last_batch_is_noticed() {
 }
 
 /// A log of several files.
-fn several_files() -> (MemoryDisk, Vec<Entry>) {
-    let disk = MemoryDisk::simulated(0);
+fn several_files() -> (FaultyDisk, Vec<Entry>) {
+    let disk = FaultyDisk::simulated(0);
     let log = open(&disk).unwrap();
     for index in 0..40 {
         assert!(append(&log, vec![entry(1, index, 5000)]));
@@ -386,7 +386,7 @@ fn purged_files_are_removed_and_the_rest_is_read_back() {
 
 #[test]
 fn a_failed_sync_ends_all_writing_for_good() {
-    let disk = MemoryDisk::simulated(0);
+    let disk = FaultyDisk::simulated(0);
     let log = open(&disk).unwrap();
     assert!(append(&log, vec![entry(1, 0, 10)]));
     disk.set_hook(|operation, _| match operation {
@@ -402,7 +402,7 @@ fn a_failed_sync_ends_all_writing_for_good() {
 
 #[test]
 fn on_a_full_disk_nothing_can_be_reserved_and_raft_keeps_its_headroom() {
-    let disk = MemoryDisk::simulated(0);
+    let disk = FaultyDisk::simulated(0);
     let log = open(&disk).unwrap();
     disk.set_capacity(disk.used_bytes());
     let mut index = 0;
@@ -430,7 +430,7 @@ fn on_a_full_disk_nothing_can_be_reserved_and_raft_keeps_its_headroom() {
 
 #[test]
 fn a_small_next_file_left_by_a_dead_process_is_used_up() {
-    let disk = MemoryDisk::simulated(0);
+    let disk = FaultyDisk::simulated(0);
     let log = open(&disk).unwrap();
     assert!(append(&log, vec![entry(1, 0, SEGMENT_BYTES as usize - 1000)]));
     let expected = Model::of(&log);
@@ -458,7 +458,7 @@ fn a_small_next_file_left_by_a_dead_process_is_used_up() {
 
 #[test]
 fn a_dead_process_may_leave_two_prepared_files() {
-    let disk = MemoryDisk::simulated(0);
+    let disk = FaultyDisk::simulated(0);
     let log = open(&disk).unwrap();
     log.do_chores(false);
     // The first is about to be used, so a second is prepared.
@@ -479,7 +479,7 @@ fn a_dead_process_may_leave_two_prepared_files() {
 #[test]
 fn unsynced_records_of_a_killed_process_are_durable_before_the_next_file_relies_on_them() {
     for seed in 0..10 {
-        let disk = MemoryDisk::simulated(seed);
+        let disk = FaultyDisk::simulated(seed);
         let log = open(&disk).unwrap();
         log.do_chores(false);
         assert!(append(&log, vec![entry(1, 0, 10)]));
@@ -502,7 +502,7 @@ fn unsynced_records_of_a_killed_process_are_durable_before_the_next_file_relies_
 
 #[test]
 fn reservations_in_progress_count() {
-    let log = open(&MemoryDisk::simulated(0)).unwrap();
+    let log = open(&FaultyDisk::simulated(0)).unwrap();
     let mut reservations = Vec::new();
     while let Room::Reserved(reservation) = log.space().reserve(1000) {
         reservations.push(reservation);
@@ -514,7 +514,7 @@ fn reservations_in_progress_count() {
 
 #[test]
 fn the_thread_writes_jobs_in_order() {
-    let disk = MemoryDisk::simulated(0);
+    let disk = FaultyDisk::simulated(0);
     let log = Log::open(disk.host(), LogConfig { writer: LogWriter::Thread, ..config(500) }, |_| Ok(())).unwrap();
     let (sender, receiver) = std::sync::mpsc::channel();
     for index in 0..300 {
@@ -534,7 +534,7 @@ fn the_thread_writes_jobs_in_order() {
 
 #[test]
 fn a_late_sync_of_truncated_entries_does_not_vouch_for_their_replacements() {
-    let disk = MemoryDisk::simulated(0);
+    let disk = FaultyDisk::simulated(0);
     let log = Log::open(disk.host(), LogConfig { writer: LogWriter::Thread, ..config(0) }, |_| Ok(())).unwrap();
     let (sender, receiver) = std::sync::mpsc::channel();
     let tell = |what: &'static str| -> Completion {
@@ -570,7 +570,7 @@ fn a_late_sync_of_truncated_entries_does_not_vouch_for_their_replacements() {
 
 #[test]
 fn a_lost_vote_at_the_end_of_an_earlier_file_is_noticed() {
-    let disk = MemoryDisk::simulated(0);
+    let disk = FaultyDisk::simulated(0);
     let log = open(&disk).unwrap();
     assert!(append(&log, vec![entry(1, 0, 10)]));
     let second = Path::new("/data").join(segment::name(1));
@@ -604,7 +604,7 @@ fn a_log_that_is_not_accepted_is_left_as_it_is() {
     assert!(matches!(refused, Err(StartError::Log(LogError::Gap { .. }))));
     assert_eq!((disk.paths(""), disk.bytes(&path).unwrap()), (names, torn));
     // Nor is a log created where there is none.
-    let empty = MemoryDisk::simulated(0);
+    let empty = FaultyDisk::simulated(0);
     assert!(Log::open(empty.host(), config(2000), |_| Err(refusal())).is_err());
     assert_eq!(empty.paths("").len(), 0);
     open(&disk).unwrap();
@@ -625,7 +625,7 @@ fn fail_opens(errno: i32) -> impl Fn(Operation, &Path) -> io::Result<()> {
 #[test]
 fn running_out_of_files_or_quota_is_waited_out_like_a_full_disk() {
     for errno in SHORTAGES {
-        let disk = MemoryDisk::simulated(0);
+        let disk = FaultyDisk::simulated(0);
         let log = open(&disk).unwrap();
         disk.set_hook(fail_opens(errno));
         let mut index = 0;
@@ -734,7 +734,7 @@ fn a_missing_last_log_file_is_noticed() {
 
 #[test]
 fn a_mark_of_a_newer_version_is_not_ignored() {
-    let disk = MemoryDisk::simulated(0);
+    let disk = FaultyDisk::simulated(0);
     drop(open(&disk).unwrap());
     let mut newer = Vec::new();
     let kind = FileKind { magic: *b"QRMARK\r\n", newest_version: 2, fields_bytes_max: 100 };
@@ -763,7 +763,7 @@ impl<S: tracing::Subscriber> Layer<S> for Events {
 
 #[test]
 fn a_full_disk_is_logged_when_it_begins_and_ends_with_the_space_needed() {
-    let disk = MemoryDisk::simulated(0);
+    let disk = FaultyDisk::simulated(0);
     let log = open(&disk).unwrap();
     let heard = Events::default();
     // With only one subscriber, an event that a different test's thread reaches first would count as one that nobody

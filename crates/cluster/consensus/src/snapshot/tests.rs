@@ -1,6 +1,6 @@
 //! Snapshot files against damage and crashes.
 
-use quorate_base::MemoryDisk;
+use quorate_fakes::FaultyDisk;
 
 use super::*;
 use crate::application::{SnapshotRecords, SnapshotSink};
@@ -40,7 +40,7 @@ fn read_all(mut reader: SnapshotReader) -> Result<Vec<Vec<u8>>, SnapshotError> {
 
 #[test]
 fn a_snapshot_is_read_back_and_replaces_the_previous_one() {
-    let disk = MemoryDisk::simulated(0);
+    let disk = FaultyDisk::simulated(0);
     let (store, none) = SnapshotStore::open(disk.host(), directory()).unwrap();
     assert!(none.is_none());
     write(&store, 5).unwrap();
@@ -60,7 +60,7 @@ fn a_snapshot_is_read_back_and_replaces_the_previous_one() {
 
 #[test]
 fn every_changed_or_missing_byte_is_noticed() {
-    let disk = MemoryDisk::simulated(0);
+    let disk = FaultyDisk::simulated(0);
     let (store, _) = SnapshotStore::open(disk.host(), directory()).unwrap();
     store.write(meta(5), Box::new(Records(vec![b"one".to_vec(), b"two".to_vec()]))).unwrap();
     let path = disk.paths(".snapshot").remove(0);
@@ -91,7 +91,7 @@ fn every_changed_or_missing_byte_is_noticed() {
 #[test]
 fn a_crash_while_writing_leaves_the_old_snapshot_or_the_new_one() {
     for dice in 0..300 {
-        let disk = MemoryDisk::simulated(0);
+        let disk = FaultyDisk::simulated(0);
         let (store, _) = SnapshotStore::open(disk.host(), directory()).unwrap();
         write(&store, 5).unwrap();
         disk.cut_power_after(dice % 12);
@@ -108,7 +108,7 @@ fn a_crash_while_writing_leaves_the_old_snapshot_or_the_new_one() {
 
 #[test]
 fn a_full_disk_leaves_the_old_snapshot_and_nothing_else() {
-    let disk = MemoryDisk::simulated(0);
+    let disk = FaultyDisk::simulated(0);
     let (store, _) = SnapshotStore::open(disk.host(), directory()).unwrap();
     write(&store, 5).unwrap();
     disk.set_capacity(disk.used_bytes() + 1000);
@@ -120,8 +120,8 @@ fn a_full_disk_leaves_the_old_snapshot_and_nothing_else() {
 
 #[test]
 fn a_snapshot_from_a_different_directory_is_copied() {
-    let from = MemoryDisk::simulated(0);
-    let to = MemoryDisk::simulated(0);
+    let from = FaultyDisk::simulated(0);
+    let to = FaultyDisk::simulated(0);
     let (store, _) = SnapshotStore::open(from.host(), Path::new("/elsewhere")).unwrap();
     let theirs = write(&store, 5).unwrap();
     let (store, _) = SnapshotStore::open(to.host(), directory()).unwrap();
@@ -131,7 +131,7 @@ fn a_snapshot_from_a_different_directory_is_copied() {
 }
 
 /// Reads the newest snapshot to its end, as a start does, and returns the store if it was intact.
-fn start(disk: &MemoryDisk) -> Result<SnapshotStore, StartError> {
+fn start(disk: &FaultyDisk) -> Result<SnapshotStore, StartError> {
     let (store, reader) = SnapshotStore::open(disk.host(), directory())?;
     if let Some(mut reader) = reader {
         while reader.next()?.is_some() {}
@@ -140,7 +140,7 @@ fn start(disk: &MemoryDisk) -> Result<SnapshotStore, StartError> {
     Ok(store)
 }
 
-fn copy(disk: &MemoryDisk, from: &Path, to: &str, change: impl FnOnce(&mut Vec<u8>)) {
+fn copy(disk: &FaultyDisk, from: &Path, to: &str, change: impl FnOnce(&mut Vec<u8>)) {
     let mut bytes = disk.bytes(from).unwrap();
     change(&mut bytes);
     let file = disk.host().disk.open(&directory().join(to), OpenMode::CreateNew).unwrap();
@@ -149,7 +149,7 @@ fn copy(disk: &MemoryDisk, from: &Path, to: &str, change: impl FnOnce(&mut Vec<u
 
 #[test]
 fn a_copy_under_a_different_name_is_left_alone() {
-    let disk = MemoryDisk::simulated(0);
+    let disk = FaultyDisk::simulated(0);
     let real = write(&start(&disk).unwrap(), 5).unwrap();
     let strangers = ["backup.snapshot", "ffff.snapshot", "FFFFFFFFFFFFFFFF-0000000000000002.snapshot", "x.part"];
     for stranger in strangers {
@@ -163,7 +163,7 @@ fn a_copy_under_a_different_name_is_left_alone() {
 
 #[test]
 fn a_refused_start_changes_nothing_and_a_successful_one_removes_leftovers() {
-    let disk = MemoryDisk::simulated(0);
+    let disk = FaultyDisk::simulated(0);
     let older = write(&start(&disk).unwrap(), 5).unwrap();
     // A crash between renaming the new snapshot and removing the old one leaves both. Then the new one was damaged.
     copy(&disk, &older.path, "0000000000000003-0000000000000002.snapshot", |_| {});

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_base::host::{Host, Spawn, Task};
-use quorate_base::memory_disk::{MemoryDisk, Operation};
 use quorate_consensus::*;
+use quorate_fakes::{FaultyDisk, Operation};
 
 /// A command that [`Ledger`] can't read, as if a newer program had written it.
 pub(crate) const UNREADABLE: &str = "unreadable";
@@ -79,12 +79,12 @@ fn disk_failed() -> io::Error {
 }
 
 /// From now on each sync of a file fails.
-pub(crate) fn fail_syncs(disk: &MemoryDisk) {
+pub(crate) fn fail_syncs(disk: &FaultyDisk) {
     disk.set_hook(|operation, _| if operation == Operation::Sync { Err(disk_failed()) } else { Ok(()) });
 }
 
 /// From now on no log file can be prepared, because its sync fails. Returns the number of such failures.
-pub(crate) fn fail_unnamed_syncs(disk: &MemoryDisk) -> Arc<AtomicUsize> {
+pub(crate) fn fail_unnamed_syncs(disk: &FaultyDisk) -> Arc<AtomicUsize> {
     let failed = Arc::new(AtomicUsize::new(0));
     let counted = failed.clone();
     // A file keeps the name by which it was opened; files prepared earlier can still sync.
@@ -107,7 +107,7 @@ pub(crate) fn fail_unnamed_syncs(disk: &MemoryDisk) -> Arc<AtomicUsize> {
 pub(crate) type Trespasses = Arc<Mutex<BTreeSet<Operation>>>;
 
 /// From now on this thread must not touch the disk.
-pub(crate) fn forbid(disk: &MemoryDisk, thread: ThreadId) -> Trespasses {
+pub(crate) fn forbid(disk: &FaultyDisk, thread: ThreadId) -> Trespasses {
     let trespasses = Trespasses::default();
     let noted = trespasses.clone();
     disk.set_hook(move |operation, _| {
@@ -281,7 +281,7 @@ impl Spawn for Tasks {
 pub(crate) struct Cluster {
     pub(crate) ids: Vec<NodeId>,
     pub(crate) net: Net,
-    pub(crate) disks: Vec<MemoryDisk>,
+    pub(crate) disks: Vec<FaultyDisk>,
     pub(crate) servers: Vec<Option<(Consensus<Ledger>, Ledger)>>,
     pub(crate) processes: Vec<Arc<Process>>,
     pub(crate) adjust: fn(&mut Config),
@@ -309,7 +309,7 @@ pub(crate) fn config(id: NodeId) -> Config {
 impl Cluster {
     pub(crate) async fn start(count: usize, adjust: fn(&mut Config)) -> Self {
         let ids: Vec<NodeId> = (1..=count as u128).map(NodeId::from_u128).collect();
-        let disks = ids.iter().map(|_| MemoryDisk::default()).collect();
+        let disks = ids.iter().map(|_| FaultyDisk::default()).collect();
         let servers = ids.iter().map(|_| None).collect();
         let processes = ids.iter().map(|_| Arc::default()).collect();
         let mut cluster = Self { ids, net: Net::default(), disks, servers, processes, adjust };

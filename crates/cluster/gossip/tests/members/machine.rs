@@ -8,7 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, ready};
 use quorate_base::host::Task;
-use quorate_base::{Host, MemoryDisk, Spawn};
+use quorate_base::{Host, Spawn};
+use quorate_fakes::FaultyDisk;
 use quorate_fakes::MemoryNetwork;
 use quorate_gossip::pool::{Asked, Candidate};
 use quorate_gossip::wire::serf::{Event, Status};
@@ -57,7 +58,7 @@ impl Owner for Watcher {
 pub(crate) struct Machine {
     network: MemoryNetwork,
     pub(crate) number: u8,
-    pub(crate) disk: MemoryDisk,
+    pub(crate) disk: FaultyDisk,
     /// Has its random numbers, which go on after a crash.
     host: Host,
     tasks: Tasks,
@@ -72,7 +73,7 @@ impl Machine {
         Self {
             network: network.clone(),
             number,
-            disk: MemoryDisk::simulated(number.into()),
+            disk: FaultyDisk::simulated(number.into()),
             host: Host::seeded(number.into()),
             tasks: Tasks::default(),
             gossip: None,

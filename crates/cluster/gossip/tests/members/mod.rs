@@ -163,7 +163,7 @@ async fn old_news_that_a_member_has_left_does_not_count_when_it_is_back() {
     machines[0].crash();
     let mut witness = Machine::new(&network, 4);
     witness.start(witness.settings());
-    back.disk = quorate_base::MemoryDisk::simulated(0);
+    back.disk = quorate_fakes::FaultyDisk::simulated(0);
     back.start(back.settings());
     for version in 0..5 {
         back.gossip().set_tags(Tags::from([("version".to_owned(), version.to_string())])).unwrap();

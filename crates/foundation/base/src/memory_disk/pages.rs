@@ -7,7 +7,7 @@ pub(super) const PAGE_BYTES: usize = 16 << 10;
 
 /// A file's bytes.
 #[derive(Clone, Default)]
-pub(super) struct Pages {
+pub struct Pages {
     length: u64,
     /// By page number. Pages that were only ever written with zeroes are absent.
     pages: BTreeMap<u64, Box<[u8]>>,
@@ -30,12 +30,12 @@ fn parts(offset: u64, length: usize) -> impl Iterator<Item = (u64, usize, usize)
 }
 
 impl Pages {
-    pub(super) fn length(&self) -> u64 {
+    pub fn length(&self) -> u64 {
         self.length
     }
 
     /// Truncates, or extends with zeroes.
-    pub(super) fn set_length(&mut self, length: u64) {
+    pub fn set_length(&mut self, length: u64) {
         if length < self.length {
             self.pages.split_off(&length.div_ceil(PAGE_BYTES as u64));
             let within = (length % PAGE_BYTES as u64) as usize;
@@ -47,7 +47,7 @@ impl Pages {
     }
 
     /// Reads up to `buffer.len()` bytes and returns how many there were.
-    pub(super) fn read(&self, buffer: &mut [u8], offset: u64) -> usize {
+    pub fn read(&self, buffer: &mut [u8], offset: u64) -> usize {
         let available = self.length.saturating_sub(offset).min(buffer.len() as u64) as usize;
         let mut done = 0;
         for (number, within, length) in parts(offset, available) {
@@ -62,7 +62,7 @@ impl Pages {
     }
 
     /// Writes, extending the file if needed.
-    pub(super) fn write(&mut self, bytes: &[u8], offset: u64) {
+    pub fn write(&mut self, bytes: &[u8], offset: u64) {
         self.length = self.length.max(offset + bytes.len() as u64);
         let mut done = 0;
         for (number, within, length) in parts(offset, bytes.len()) {
@@ -77,7 +77,7 @@ impl Pages {
     }
 
     /// The whole content.
-    pub(super) fn to_vec(&self) -> Vec<u8> {
+    pub fn to_vec(&self) -> Vec<u8> {
         let mut bytes = vec![0; self.length as usize];
         self.read(&mut bytes, 0);
         bytes

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use quorate_api::go_json;
-use quorate_base::MemoryDisk;
+use quorate_fakes::FaultyDisk;
 use quorate_state::CheckStatus;
 use quorate_transcript::{contents, fixtures, frozen};
 
@@ -74,13 +74,13 @@ fn the_file_of_a_proxy_does_not_change() {
 }
 
 /// An agent's directory on a disk in memory.
-struct Directory(MemoryDisk);
+struct Directory(FaultyDisk);
 
 impl Directory {
     const PATH: &str = "/data/agent";
 
     fn new(files: Vec<(String, Vec<u8>)>) -> Self {
-        let directory = Self(MemoryDisk::default());
+        let directory = Self(FaultyDisk::default());
         files.iter().for_each(|(name, bytes)| directory.write(name, bytes));
         directory
     }

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use quorate_base::host::Random;
 use quorate_base::metrics::Registry;
-use quorate_base::{Host, MemoryDisk, text_file};
+use quorate_base::{Host, text_file};
 use quorate_ca::{InitSecret, Invitation};
-use quorate_fakes::{MemoryNetwork, Weather};
+use quorate_fakes::{FaultyDisk, MemoryNetwork, Weather};
 use quorate_node::*;
 use quorate_protocol::*;
 use quorate_state::{JoinRole, KeyOperation, KeyValue, KeyVerb, Operation, Rotation};
@@ -27,7 +27,7 @@ const FAULTS: usize = 12;
 
 struct Machine {
     plan: Plan,
-    disk: MemoryDisk,
+    disk: FaultyDisk,
     life: Option<Arc<Life>>,
     /// `None` until it has joined and started.
     node: watch::Receiver<Option<Handle>>,
@@ -57,7 +57,7 @@ impl Site {
     }
 
     fn add(&mut self, plan: Plan) {
-        let disk = MemoryDisk::simulated(self.random.below(u64::MAX));
+        let disk = FaultyDisk::simulated(self.random.below(u64::MAX));
         self.machines.push(Machine { plan, disk, life: None, node: watch::channel(None).1 });
     }
 
@@ -221,7 +221,7 @@ fn files() -> IssuedFiles {
     IssuedFiles("/issued".into())
 }
 
-fn gossip_keys(disk: &MemoryDisk) -> Vec<String> {
+fn gossip_keys(disk: &FaultyDisk) -> Vec<String> {
     let kept = Membership::load(disk, &files()).expect("a crash never damages it");
     kept.iter().flat_map(|kept| Vec::from_iter(kept.keyring().keys().iter().map(|key| key.to_base64()))).collect()
 }
@@ -368,7 +368,7 @@ fn a_cluster_in_use_is_secured_under_faults() {
         for number in MACHINES {
             assert!(site.is_writable_without_token(number).await);
         }
-        let (host, _life) = world::power_on(&site.network, &site.wall, 9, &MemoryDisk::simulated(9));
+        let (host, _life) = world::power_on(&site.network, &site.wall, 9, &FaultyDisk::simulated(9));
         let cluster = ClusterConfig { join: vec![format!("{}:8301", ip(1))], ..world::cluster(&host, 9) };
         assert!(start_cluster(world::config(9, Registry::default()), cluster, Vec::new(), &host).await.is_err());
     });

@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use quorate_base::host::{RealWallClock, Spawn, Task};
 use quorate_base::metrics::{Registry, Value};
-use quorate_base::{Host, MemoryDisk, WallClock};
+use quorate_base::{Host, WallClock};
+use quorate_fakes::FaultyDisk;
 use quorate_fakes::{MemoryNetwork, Tripwire, Weather};
 use quorate_gossip::Gossip;
 use quorate_node::*;
@@ -60,7 +61,7 @@ struct Machine {
     metrics: Registry,
     life: Arc<Life>,
     cluster: Cluster,
-    disk: MemoryDisk,
+    disk: FaultyDisk,
     tripwire: Arc<Tripwire>,
 }
 
@@ -86,7 +87,7 @@ impl World {
         let wall = Wall::start();
         let mut machines = Vec::new();
         for number in SERVERS.into_iter().chain(CLIENTS) {
-            machines.push(Machine::start(&network, &wall, number, MemoryDisk::simulated(number.into()), &change).await);
+            machines.push(Machine::start(&network, &wall, number, FaultyDisk::simulated(number.into()), &change).await);
         }
         Self { network, wall, machines }
     }
@@ -122,7 +123,7 @@ impl World {
     /// Replaces a server with an empty one with the same id, which expects `expected` initial servers.
     pub(crate) async fn wipe(&mut self, number: u8, expected: usize) {
         self.kill(number);
-        let machine = Machine::start(&self.network, &self.wall, number, MemoryDisk::simulated(0), |config, others| {
+        let machine = Machine::start(&self.network, &self.wall, number, FaultyDisk::simulated(0), |config, others| {
             config.consensus.as_mut().expect("a server").is_id_fixed = true;
             others.expected = expected;
         });
@@ -131,7 +132,7 @@ impl World {
 
     /// Starts machine 6, a new server that joins through `member`.
     pub(crate) async fn add_server(&mut self, member: u8) {
-        let machine = Machine::start(&self.network, &self.wall, 6, MemoryDisk::simulated(6), |new, others| {
+        let machine = Machine::start(&self.network, &self.wall, 6, FaultyDisk::simulated(6), |new, others| {
             new.consensus = config(1, Registry::default()).consensus;
             others.retry_join.addresses = vec![ip(member).to_string()];
         });
@@ -152,7 +153,7 @@ impl World {
 
     /// A machine without a node.
     pub(crate) fn bare_host(&self, number: u8) -> Host {
-        let disk: Arc<dyn quorate_base::Disk> = Arc::new(MemoryDisk::simulated(number.into()));
+        let disk: Arc<dyn quorate_base::Disk> = Arc::new(FaultyDisk::simulated(number.into()));
         disk.create_directory("/".as_ref()).expect("the disk is empty");
         Host {
             disk,
@@ -312,7 +313,7 @@ pub(crate) fn ip(number: u8) -> IpAddr {
 }
 
 /// The host of a machine that starts, and its power switch.
-pub(crate) fn power_on(network: &MemoryNetwork, wall: &Arc<Wall>, number: u8, disk: &MemoryDisk) -> (Host, Arc<Life>) {
+pub(crate) fn power_on(network: &MemoryNetwork, wall: &Arc<Wall>, number: u8, disk: &FaultyDisk) -> (Host, Arc<Life>) {
     let life =
         Arc::new(Life { powered: disk.switch_on(), state: Mutex::default(), disk_delay: watch::Sender::default() });
     let host = Host {
@@ -331,7 +332,7 @@ impl Machine {
         network: &MemoryNetwork,
         wall: &Arc<Wall>,
         number: u8,
-        disk: MemoryDisk,
+        disk: FaultyDisk,
         change: impl FnOnce(&mut Config, &mut ClusterConfig),
     ) -> Self {
         let tripwire = Tripwire::new(Host::seeded(number.into()).random);

@@ -4,12 +4,13 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use quorate_base::disk::File;
+use quorate_base::memory_disk::Pages;
+use quorate_base::panics::OrAbort as _;
+
 use super::durable::{Change, SharedCopy};
 use super::faults::Operation;
-use super::pages::Pages;
-use super::{MemoryDisk, Space, Tree};
-use crate::disk::File;
-use crate::panics::OrAbort as _;
+use super::{FaultyDisk, Space, Tree};
 
 /// The content of a file, as everybody reads it.
 pub(super) struct MemoryFile {
@@ -83,7 +84,7 @@ impl Drop for MemoryFile {
 }
 
 pub(super) struct OpenFile {
-    pub(super) disk: MemoryDisk,
+    pub(super) disk: FaultyDisk,
     pub(super) file: Arc<MemoryFile>,
     /// The name by which it was opened.
     pub(super) path: PathBuf,

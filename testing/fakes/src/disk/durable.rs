@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use super::pages::Pages;
-use crate::panics::OrAbort as _;
-use crate::split_mix::SplitMix64;
+use quorate_base::SplitMix64;
+use quorate_base::memory_disk::Pages;
+use quorate_base::panics::OrAbort as _;
 
 /// The durable side of a file, shared by all its names.
 pub(super) type SharedCopy = Arc<Mutex<DurableCopy>>;
