@@ -20,7 +20,7 @@ use crate::host::Life;
 use crate::machine::Machine;
 use crate::nemesis::Nemesis;
 use crate::properties::{self, Property, ServerView, View};
-use crate::sabotage::Sabotage;
+use crate::sabotage::{self, Sabotage};
 
 /// What to run.
 #[derive(Clone, Debug)]
@@ -146,9 +146,7 @@ impl Run {
         cluster.offloads_all_logs =
             plan.sabotage.is_none() && !plan.is_about_feed && plan.seed % SCRIPTED_EVERY == SCRIPTED_DISKS;
         cluster.mixes_releases = plan.is_about_feed;
-        if let Some(sabotage) = plan.sabotage {
-            sabotage.begin(&mut cluster);
-        }
+        sabotage::begin(plan.sabotage, &mut cluster);
         let mut properties = properties::all();
         properties.retain(|(name, _)| plan.only.as_deref().is_none_or(|only| only == *name));
         Self {

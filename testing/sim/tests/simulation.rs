@@ -214,7 +214,7 @@ fn notices(property: &str, sabotage: &str, servers: &str, first: u64) {
 #[test]
 #[ignore = "it tests the simulator, so it is left to the long run"]
 fn two_leaders_of_a_term_are_noticed() {
-    notices("one-leader", "generous-voters", "3", 29);
+    notices("one-leader", "generous-voters", "3", 38);
 }
 
 #[test]
@@ -310,13 +310,13 @@ fn indexes_that_go_back_are_noticed() {
 #[test]
 #[ignore = "it tests the simulator, so it is left to the long run"]
 fn missed_changes_are_noticed() {
-    notices("watches", "forgotten-watchers", "3", 4);
+    notices("watches", "forgotten-watchers", "3", 6);
 }
 
 #[test]
 #[ignore = "it tests the simulator, so it is left to the long run"]
 fn stale_reads_are_noticed() {
-    notices("linearizability", "long-lease", "3", 7);
+    notices("linearizability", "long-lease", "3", 19);
 }
 
 /// The pairs that still reach each other both ways.

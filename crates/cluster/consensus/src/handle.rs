@@ -81,7 +81,7 @@ pub(crate) struct Server {
     /// The last term whose leader lacks entries that are committed here; 0 if there was none.
     pub(crate) diverged_term: AtomicU64,
     pub(crate) others: Others,
-    #[cfg(feature = "sabotage")]
+    #[cfg(feature = "simulator")]
     pub(crate) intentions: crate::intentions::Intentions,
     pub(crate) lost_logs: Arc<LostLogs>,
     pub(crate) served: ServedMetrics,

@@ -10,9 +10,9 @@ mod error;
 #[cfg(test)]
 mod frozen;
 mod handle;
-#[cfg(feature = "sabotage")]
+#[cfg(feature = "simulator")]
 mod inspect;
-#[cfg(feature = "sabotage")]
+#[cfg(feature = "simulator")]
 mod intentions;
 mod lag;
 mod log;

@@ -133,7 +133,7 @@ impl Server {
         let followers = self.followers();
         let next = next(&now, change, &followers, self.config.election_ms_min)?;
         let Some(next) = next else { return Ok(at.as_ref().map(convert::log_id)) };
-        #[cfg(feature = "sabotage")]
+        #[cfg(feature = "simulator")]
         let _intention = self.intentions.note(&next);
         if next.voters != now.voters
             && let Err(refusal) = self.hear_majority(&next.voters[0]).await

@@ -128,7 +128,7 @@ async fn start_on(
         stalls,
         diverged_term: 0.into(),
         others,
-        #[cfg(feature = "sabotage")]
+        #[cfg(feature = "simulator")]
         intentions: Default::default(),
         lost_logs,
         served,

@@ -224,7 +224,8 @@ const CRATES: &[(&str, &[&str])] = &[
 
 /// The modules of `node` from the bottom up, as in ARCHITECTURE.md. Those in one row don't import each other.
 const NODE_PARTS: &[&[&str]] = &[
-    &["local", "sabotage", "store"],
+    &["hooks"],
+    &["local", "store"],
     &["routing"],
     &["client", "server"],
     &["role"],
@@ -290,8 +291,7 @@ fn the_parts_of_a_node_import_downwards() {
         row.unwrap_or_else(|| panic!("NODE_PARTS does not have {part}"))
     };
     let edges = knots::edges_by_parent(&modules).remove(&Vec::new()).unwrap();
-    // The simulator's ways to break a node reach into the parts at the bottom too.
-    let upwards = edges.iter().filter(|edge| edge.to != "sabotage" && row(&edge.from) <= row(&edge.to));
+    let upwards = edges.iter().filter(|edge| row(&edge.from) <= row(&edge.to));
     let problems: Vec<_> = upwards.map(|it| format!("{}:{}: {}", it.file.display(), it.line, it.import)).collect();
     assert!(problems.is_empty(), "parts that import upwards or sideways:\n{}", problems.join("\n"));
 }

@@ -35,6 +35,8 @@ mod client;
 mod doctor;
 pub mod extension;
 mod federation;
+#[cfg(feature = "simulator")]
+pub mod hooks;
 mod leader;
 mod local;
 mod membership;
@@ -42,8 +44,6 @@ mod node;
 mod reads;
 mod role;
 mod routing;
-#[cfg(feature = "sabotage")]
-mod sabotage;
 mod server;
 mod start;
 mod store;
@@ -84,12 +84,8 @@ pub use self::node::restore::{Restore, Restored, failing_ca, failing_logins, unu
 pub use self::reads::{Reads, Templates, View, WaitPermit};
 pub use self::routing::throttle::RequestRate;
 pub use self::routing::{Fault, Peers};
-#[cfg(feature = "sabotage")]
-pub use self::sabotage::Sabotage;
-#[cfg(feature = "sabotage")]
+#[cfg(feature = "simulator")]
 pub use self::server::Inside;
 pub use self::server::{Leadership, LeadershipWatch, Unready};
 pub use self::start::{Cluster, ClusterConfig, ClusterError, start_cluster};
-#[cfg(feature = "sabotage")]
-pub use self::store::clocks::history::last_change_of_leader;
 pub use self::store::watch::{Watch, Woken};

@@ -9,8 +9,9 @@ mod world;
 
 use std::time::Duration;
 
-use quorate_protocol::{Amendment, FederationRequest};
-use quorate_state::OwnedPrefix;
+use quorate_node::hooks::{self, Hooks};
+use quorate_protocol::{Amendment, FederationRequest, Update};
+use quorate_state::{Change, OwnedPrefix};
 use tokio::time::{Instant, sleep};
 
 use self::clients::{Clients, PREFIX};
@@ -41,17 +42,21 @@ pub enum Variant {
     Dependent,
 }
 
+impl Hooks for Variant {
+    fn before_replication(&self, mut update: Update) -> Update {
+        match self {
+            Self::HiddenRevocations => update.to_revoke.clear(),
+            Self::KeptPolicies => update.changes.retain(|change| !matches!(change, Change::AclGone(_))),
+            Self::TornCopies if matches!(update.changes[..], [_, .., Change::Key(..)]) => drop(update.changes.pop()),
+            _ => {}
+        }
+        update
+    }
+}
+
 /// Runs one seed, and returns a line about it.
 pub async fn run(plan: &Plan, variant: Variant) -> Result<String, Violation> {
-    let hides_revocations = variant == Variant::HiddenRevocations;
-    let tears_copies = variant == Variant::TornCopies;
-    quorate_node::Sabotage {
-        hides_revocations,
-        tears_copies,
-        keeps_deleted: variant == Variant::KeptPolicies,
-        ..Default::default()
-    }
-    .begin();
+    hooks::install(variant);
     let mut random = fastrand::Rng::with_seed(plan.seed);
     let may_force = plan.seed % 2 == 1;
     let owner = random.usize(..NAMES.len());

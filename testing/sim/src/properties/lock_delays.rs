@@ -4,15 +4,30 @@
 //! A new leader's clock starts at the later of the state's clock and its own wall clock. So a change of leader may end
 //! a delay early, by as much as the clocks differ; or the rest of the delay may start counting from then.
 
+use std::cell::RefCell;
 use std::time::Duration;
 
-use quorate_node::last_change_of_leader;
+use tokio::time::Instant;
 
 use super::{Property, View};
 use crate::clients::DelayedAttempt;
 
 /// How much a delay may deviate. Commands are timestamped in whole milliseconds, at its start and at its end.
 const ROUNDING: Duration = Duration::from_millis(2);
+
+thread_local! {
+    /// When leaders started their clocks. The nodes report it, because a leader may come and go between two inspections.
+    static NEW_LEADERS: RefCell<Vec<Instant>> = const { RefCell::new(Vec::new()) };
+}
+
+pub(crate) fn note_new_leader(at: Instant) {
+    NEW_LEADERS.with_borrow_mut(|all| all.push(at));
+}
+
+/// When a server last became leader, no later than `until`.
+fn last_change_of_leader(until: Instant) -> Option<Instant> {
+    NEW_LEADERS.with_borrow(|all| all.iter().copied().rfind(|at| *at <= until))
+}
 
 #[derive(Default)]
 pub(super) struct LockDelays {

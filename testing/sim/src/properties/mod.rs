@@ -24,6 +24,7 @@ use quorate_node::Inside;
 use quorate_protocol::{NodeId, Status};
 use tokio::time::Instant;
 
+pub(crate) use self::lock_delays::note_new_leader;
 use crate::clients::Accounts;
 use crate::machine::EndedServer;
 

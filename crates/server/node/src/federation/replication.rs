@@ -189,8 +189,8 @@ impl Replicator<'_> {
             }
         });
         let update = self.plan(&link, delta).await?;
-        #[cfg(feature = "sabotage")]
-        let update = crate::sabotage::spoil_update(update);
+        #[cfg(feature = "simulator")]
+        let update = crate::hooks::hooks().before_replication(update);
         if let Err(refusal) = self.check_consent(&update) {
             self.held_at = Some(cursor);
             self.revoke_while_held(&update).await?;

@@ -113,8 +113,8 @@ fn failure(error: &CallError) -> TransportError {
 
 impl Transport for Connections {
     fn call(&self, to: NodeId, member: &Member, rpc: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>> {
-        #[cfg(feature = "sabotage")]
-        if let Some(reply) = crate::sabotage::made_up_reply(&rpc) {
+        #[cfg(feature = "simulator")]
+        if let Some(reply) = crate::hooks::hooks().before_send(&rpc) {
             return Box::pin(std::future::ready(Ok(reply)));
         }
         let endpoint = self.endpoint.clone();

@@ -34,20 +34,11 @@ pub(crate) struct Replicated {
     store: Arc<Store>,
     /// The index of the last change to keys that was looked at for the log.
     reported: u64,
-    #[cfg(feature = "sabotage")]
-    sabotage: crate::sabotage::Running,
 }
 
 impl Replicated {
     pub(crate) fn new(host: Host, store: Arc<Store>) -> Self {
-        Self {
-            state: State::default(),
-            host,
-            store,
-            reported: 0,
-            #[cfg(feature = "sabotage")]
-            sabotage: crate::sabotage::Running::default(),
-        }
+        Self { state: State::default(), host, store, reported: 0 }
     }
 
     /// Logs the last change to keys if it is new and large, with the index by which it can be undone.
@@ -142,12 +133,10 @@ impl Application for Replicated {
     fn apply(&mut self, commands: Commands<'_, Command>, responses: &mut Vec<Response>) {
         let mut changes = Changes::default();
         for (index, command) in commands {
-            #[cfg(feature = "sabotage")]
-            let command = self.sabotage.spoil_command(&self.state, command);
+            #[cfg(feature = "simulator")]
+            let command = crate::hooks::hooks().before_apply(&mut self.state, index, command, &mut changes);
             let kind = self.store.metrics.kind_of(&command.operation);
             let started = Instant::now();
-            #[cfg(feature = "sabotage")]
-            self.sabotage.spoil_state(&mut self.state, index, &command, &mut changes);
             responses.push(self.state.apply(index, command, &mut changes));
             self.store.metrics.applied(kind, started.elapsed());
             self.report_bulk_change();
@@ -155,8 +144,8 @@ impl Application for Replicated {
         if changes.everything {
             self.report_restore();
         }
-        #[cfg(feature = "sabotage")]
-        self.sabotage.spoil_changes(&mut changes);
+        #[cfg(feature = "simulator")]
+        crate::hooks::hooks().before_publish(&self.state, &mut changes);
         self.publish(&changes);
     }
 

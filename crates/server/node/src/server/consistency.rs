@@ -32,8 +32,8 @@ impl Server {
                 None
             }
             Consistency::Stale(age_max) => freshness_within(consensus, age_max),
-            #[cfg(feature = "sabotage")]
-            Consistency::Default if crate::sabotage::Sabotage::current().trusts_leaders => {
+            #[cfg(feature = "simulator")]
+            Consistency::Default if crate::hooks::hooks().skips(crate::hooks::Safeguard::Lease) => {
                 (consensus.status().borrow().role == Role::Leader).then_some(Freshness::LEADER)
             }
             Consistency::Default => self.may_serve().then_some(Freshness::LEADER),

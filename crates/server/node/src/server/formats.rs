@@ -94,8 +94,8 @@ impl Server {
     }
 
     async fn readable_by(&self, id: NodeId, member: &Member) -> Readable {
-        #[cfg(feature = "sabotage")]
-        if crate::sabotage::Sabotage::current().assumes_newest_format {
+        #[cfg(feature = "simulator")]
+        if crate::hooks::hooks().skips(crate::hooks::Safeguard::FormatSupport) {
             return Readable::UpTo(quorate_state::FORMAT_NEWEST);
         }
         if id == self.local.id {

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use quorate_consensus::{Entry, LogId, Membership, Vote};
+use quorate_consensus::{Entry, LogId, Membership, NodeId, Vote};
 use quorate_state::State;
 
 use super::Server;
+use crate::hooks::Receiver;
 
 /// A server's internals.
 #[derive(Clone)]
@@ -21,6 +22,15 @@ pub struct Inside {
 }
 
 impl Server {
+    pub(super) fn receiver(&self, from: NodeId) -> Receiver<'_> {
+        let last_log = self.consensus.status().borrow().progress.last_log;
+        Receiver {
+            id: self.local.id,
+            last_log,
+            handle: Box::new(move |rpc| Box::pin(self.consensus.handle(from, rpc))),
+        }
+    }
+
     /// This server's internals, with its log from this index on. `None` if the disk fails.
     pub(crate) fn inside(&self, from: u64) -> Option<Inside> {
         let consensus = &self.consensus;

@@ -22,7 +22,7 @@ mod consistency;
 mod formats;
 mod gate;
 mod health;
-#[cfg(feature = "sabotage")]
+#[cfg(feature = "simulator")]
 mod inside;
 mod leadership;
 mod read_index;
@@ -47,7 +47,7 @@ pub(crate) use self::consistency::freshness_within;
 pub(crate) use self::formats::{NotActivated, Readable};
 use self::gate::Gate;
 pub use self::health::Unready;
-#[cfg(feature = "sabotage")]
+#[cfg(feature = "simulator")]
 pub use self::inside::Inside;
 pub use self::leadership::{Leadership, LeadershipWatch};
 use self::read_index::ReadIndices;
@@ -125,9 +125,9 @@ impl Server {
 
     /// Answers another server's message of consensus.
     pub(crate) async fn handle_rpc(&self, from: NodeId, rpc: Rpc) -> Result<RpcReply, RpcError> {
-        #[cfg(feature = "sabotage")]
-        return crate::sabotage::handle_rpc(&self.consensus, from, rpc).await;
-        #[cfg(not(feature = "sabotage"))]
+        #[cfg(feature = "simulator")]
+        return crate::hooks::hooks().receive(self.receiver(from), rpc).await;
+        #[cfg(not(feature = "simulator"))]
         self.consensus.handle(from, rpc).await
     }
 

@@ -395,8 +395,8 @@ fn dead(config: &Autopilot, servers: &[Observed], pool: &[Server]) -> Option<Cha
 /// A removal then costs nothing, even if the server was only cut off: each majority of an even number of servers still
 /// contains a majority of those that remain.
 fn has_replacement(voters: usize, servers: &[Observed], pool: &[Server]) -> bool {
-    #[cfg(feature = "sabotage")]
-    if crate::sabotage::Sabotage::current().removes_failed_voters {
+    #[cfg(feature = "simulator")]
+    if crate::hooks::hooks().skips(crate::hooks::Safeguard::Replacement) {
         return true;
     }
     let mut members = pool.iter().filter(|member| servers.iter().any(|server| server.health.id == member.id));

@@ -306,7 +306,7 @@ impl Handle {
 }
 
 /// For the simulator.
-#[cfg(feature = "sabotage")]
+#[cfg(feature = "simulator")]
 impl Handle {
     /// The newest membership that this server has, and after it those that it is about to write. Empty for a client
     /// agent.

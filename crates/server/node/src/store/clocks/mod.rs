@@ -1,7 +1,5 @@
 //! How a leader measures time: the deadlines of sessions, and the timestamps of commands.
 
-#[cfg(feature = "sabotage")]
-pub(crate) mod history;
 mod session_clock;
 mod session_timers;
 mod term_clock;

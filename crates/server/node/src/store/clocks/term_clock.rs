@@ -66,8 +66,8 @@ struct TermClock {
 impl TermClock {
     fn start(term: u64, clocks: Clocks) -> Self {
         let Clocks { monotonic, wall_ms, .. } = clocks;
-        #[cfg(feature = "sabotage")]
-        super::history::note_leadership(monotonic);
+        #[cfg(feature = "simulator")]
+        crate::hooks::hooks().leader_clock_started(monotonic);
         Self { term, started_ms: wall_ms, started: monotonic, has_seen_state: false, wall_ms, looked: monotonic }
     }
 
