@@ -2,6 +2,7 @@
 
 use std::io;
 
+use quorate_mysql_wire::LoginError;
 use quorate_topology::{ProbeError, Symptom};
 use rustix::io::Errno;
 
@@ -36,6 +37,12 @@ impl From<String> for Failure {
 impl From<&str> for Failure {
     fn from(message: &str) -> Self {
         message.to_owned().into()
+    }
+}
+
+impl From<LoginError> for Failure {
+    fn from(error: LoginError) -> Self {
+        error.to_string().into()
     }
 }
 

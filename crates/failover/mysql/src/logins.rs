@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::Host;
+use quorate_mysql_wire::{Greeting, Login, Step};
 use quorate_topology::{InstanceKey, Symptom};
 use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
@@ -18,7 +19,7 @@ use tokio_rustls::TlsConnector;
 
 use crate::failure::Failure;
 use crate::link::Link;
-use crate::wire::{Greeting, Login, Step};
+use crate::wire::{check, login_options};
 use crate::{Account, InvalidSettings, Settings, TlsMode, tls};
 
 /// The most packets of a server in one login. The longest has four.
@@ -103,7 +104,7 @@ impl Logins {
         let (mut link, mut login) = self.open(link, key, address).await?;
         link.send(&login.request()).await?;
         for _ in 0..LOGIN_STEPS_MAX {
-            match login.step(link.receive().await?)? {
+            match login.step(check(link.receive().await?)?)? {
                 Step::Done => return Ok(link),
                 Step::Wait => {}
                 Step::Send(packet) => link.send(&packet).await?,
@@ -118,10 +119,10 @@ impl Logins {
         let mut seed = [0; _];
         self.host.random.fill(&mut seed);
         loop {
-            let greeting = Greeting::read(link.receive().await?)?;
-            let mut login = Login::new(&greeting, &self.account, seed);
+            let greeting = Greeting::read(check(link.receive().await?)?)?;
+            let mut login = Login::new(&greeting, login_options(&self.account), seed);
             let connector = match tls.take() {
-                Some(connector) if greeting.offers_tls => connector,
+                Some(connector) if greeting.offers_tls() => connector,
                 Some(_) if self.mode != TlsMode::Preferred => return Err("it does not offer TLS".to_owned().into()),
                 _ => return Ok((link, login)),
             };

@@ -3,7 +3,9 @@
 //! A statement is answered by one packet that reports success or an error, or by the number of columns, a packet for
 //! each column, an end, a packet for each row, and an end. The last packet says whether a further answer follows.
 
-use super::{END, Fields, OK, check, unreadable};
+use quorate_mysql_wire::{Fields, OK, Status};
+
+use super::{check, unreadable};
 use crate::failure::Failure;
 use crate::rows::Rows;
 
@@ -12,10 +14,6 @@ use crate::rows::Rows;
 pub(crate) const ANSWER_BYTES_MAX: usize = (16 << 20) - 1;
 /// What a packet or a value counts as beyond its bytes, so that empty ones are bounded too.
 const OVERHEAD_BYTES: usize = 48;
-/// The flag for a further answer.
-const MORE_RESULTS: u64 = 0x8;
-/// A row may start like an end, but is then longer than this.
-const END_BYTES_MAX: usize = 8;
 
 /// The answers so far.
 #[derive(Default)]
@@ -47,28 +45,22 @@ impl Reader {
 
     /// Returns whether this was the last packet.
     fn read(&mut self, packet: &[u8]) -> Option<bool> {
-        let is_end = packet.first() == Some(&END) && packet.len() <= END_BYTES_MAX;
+        let end = Status::of_end(packet);
         let mut fields = Fields(packet);
         self.next = match std::mem::take(&mut self.next) {
-            Next::Answer if packet.first() == Some(&OK) => {
-                let _mark = fields.number(1)?;
-                let _changed_rows = fields.length()?;
-                let _last_id = fields.length()?;
-                return Some(fields.number(2)? & MORE_RESULTS == 0);
-            }
+            Next::Answer if packet.first() == Some(&OK) => return Status::of_ok(packet).map(Status::is_last),
             // No columns would be a request for a file of ours.
             Next::Answer => fields.length().filter(|count| *count > 0).map(|_| Next::Column(Rows::default()))?,
-            Next::Column(rows) if is_end => Next::Row(rows),
+            Next::Column(rows) if end.is_some() => Next::Row(rows),
             Next::Column(mut rows) => {
                 // The catalog, the database and two names of the table come first.
                 let name = (0..5).try_fold(&[][..], |_, _| fields.counted())?;
                 rows.push_column(&String::from_utf8_lossy(name));
                 Next::Column(rows)
             }
-            Next::Row(rows) if is_end => {
+            Next::Row(rows) if end.is_some() => {
                 self.answers.push(rows);
-                let _mark_and_warnings = fields.bytes(3)?;
-                return Some(fields.number(2)? & MORE_RESULTS == 0);
+                return end.map(Status::is_last);
             }
             Next::Row(mut rows) => {
                 for _ in 0..rows.width() {

@@ -2,7 +2,9 @@
 //!
 //! Each comes in a packet that starts with a zero. One that fills its packet goes on in the next.
 
-use super::{ANSWER_BYTES_MAX, END, OK, check, unreadable};
+use quorate_mysql_wire::{END, OK};
+
+use super::{ANSWER_BYTES_MAX, check, unreadable};
 use crate::failure::Failure;
 
 /// The command.
@@ -30,8 +32,7 @@ impl Dump {
         if std::mem::replace(&mut self.is_within_event, packet.len() == ANSWER_BYTES_MAX) {
             return Ok(Some(packet));
         }
-        check(packet)?;
-        match packet {
+        match check(packet)? {
             [END, ..] => Ok(None),
             // An event starts with its time and its kind. The server makes one up, without a time, to name each file.
             [OK, 0, 0, 0, 0, ROTATE, ..] => Ok(Some(&[])),

@@ -1,7 +1,8 @@
 //! MySQL and MariaDB.
 //!
-//! The packets and the passwords' proofs are those of mysql_common. Its drivers are not used, because their TLS installs
-//! a provider of rustls for the whole process, or panics if it can't choose one.
+//! The login is that of `quorate-mysql-wire`. Compression, prepared statements and rows are those of mysql_common. Its
+//! drivers are not used, because their TLS installs a provider of rustls for the whole process, or panics if it can't
+//! choose one.
 
 mod binlog;
 mod login;

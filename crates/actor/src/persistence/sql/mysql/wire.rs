@@ -8,28 +8,20 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use futures_util::FutureExt as _;
 use mysql_common::Value;
-use mysql_common::constants::{Command, StatusFlags};
+use mysql_common::constants::Command;
 use mysql_common::io::ParseBuf;
 use mysql_common::packets::{Column, ComStmtExecuteRequestBuilder, StmtPacket};
 use mysql_common::proto::codec::{Compression, PacketCodec};
-use mysql_common::proto::{Binary, MyDeserialize, MySerialize, Text};
+use mysql_common::proto::{Binary, MyDeserialize, MySerialize as _, Text};
 use mysql_common::row::{Row, RowDeserializer};
 use mysql_common::value::ServerSide;
+use quorate_mysql_wire::{OK, ServerError, Status};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_rustls::TlsConnector;
 
 use crate::persistence::sql::driver::{Socket, SqlError};
-
-/// The first byte of a packet that reports success.
-pub(super) const OK: u8 = 0x00;
-/// That of one that ends a list or, during the login, asks for a different method.
-pub(super) const END: u8 = 0xfe;
-const ERROR: u8 = 0xff;
-
-/// A row may start like an end, but is then longer than this.
-const END_BYTES_MAX: usize = 8;
 
 /// The least room for one read from the socket.
 const READ_BYTES: usize = 16 << 10;
@@ -73,9 +65,9 @@ impl Wire {
                 return Err(SqlError::transient("the server closed the connection"));
             }
         }
-        match &*packet {
-            [ERROR, low, high, rest @ ..] => Err(server_error(u16::from_le_bytes([*low, *high]), rest)),
-            _ => Ok(packet),
+        match ServerError::of(&packet) {
+            Some(error) => Err(server_error(error)),
+            None => Ok(packet),
         }
     }
 
@@ -130,7 +122,9 @@ impl Wire {
     pub(super) async fn execute(&mut self, id: u32, parameters: &[Value]) -> Result<Vec<Vec<Value>>, SqlError> {
         // No statement of the journal is near the 16 MiB at which parameters must be sent apart.
         let (request, _) = ComStmtExecuteRequestBuilder::new(id).build(parameters);
-        self.send(&serialized(&request)).await?;
+        let mut command = Vec::new();
+        request.serialize(&mut command);
+        self.send(&command).await?;
         self.results::<RowDeserializer<ServerSide, Binary>>().await
     }
 
@@ -148,7 +142,7 @@ impl Wire {
         let mut rows = Vec::new();
         loop {
             let status = match &*self.read().await? {
-                [OK, rest @ ..] => status_of_ok(ParseBuf(rest)).ok_or_else(malformed)?,
+                packet @ [OK, ..] => Status::of_ok(packet).ok_or_else(malformed)?,
                 _ => {
                     let (columns, _) = self.list().await?;
                     let columns: Arc<[Column]> =
@@ -160,7 +154,7 @@ impl Wire {
                     status
                 }
             };
-            if status & StatusFlags::SERVER_MORE_RESULTS_EXISTS.bits() == 0 {
+            if status.is_last() {
                 self.is_idle = true;
                 return Ok(rows);
             }
@@ -169,15 +163,13 @@ impl Wire {
     }
 
     /// The packets up to an end, and the status in that.
-    async fn list(&mut self) -> Result<(Vec<Vec<u8>>, u16), SqlError> {
+    async fn list(&mut self) -> Result<(Vec<Vec<u8>>, Status), SqlError> {
         let mut packets = Vec::new();
         loop {
             let packet = self.read().await?;
-            match *packet {
-                [END, _, _, low, high, ..] if packet.len() <= END_BYTES_MAX => {
-                    return Ok((packets, u16::from_le_bytes([low, high])));
-                }
-                _ => packets.push(packet),
+            match Status::of_end(&packet) {
+                Some(status) => return Ok((packets, status)),
+                None => packets.push(packet),
             }
         }
     }
@@ -192,29 +184,13 @@ impl Drop for Wire {
     }
 }
 
-pub(super) fn serialized(packet: &impl MySerialize) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    packet.serialize(&mut bytes);
-    bytes
-}
-
-fn status_of_ok(mut fields: ParseBuf<'_>) -> Option<u16> {
-    let _changed_rows = fields.checked_eat_lenenc_int()?;
-    let _last_id = fields.checked_eat_lenenc_int()?;
-    fields.checked_eat_u16_le()
-}
-
 fn malformed() -> SqlError {
     SqlError::transient("the server's answer is malformed")
 }
 
-fn server_error(code: u16, rest: &[u8]) -> SqlError {
+fn server_error(ServerError { code, state, message }: ServerError<'_>) -> SqlError {
     /// The user has too many connections. That passes, though it has the SQLSTATE of a missing permission.
     const OVER_LIMIT: [u16; 2] = [1203, 1226];
-    // After the greeting, `#` and five characters of SQLSTATE come first.
-    let (state, message) = rest.strip_prefix(b"#").and_then(|rest| rest.split_at_checked(5)).unwrap_or((b"", rest));
-    let state = String::from_utf8_lossy(state);
-    let message = String::from_utf8_lossy(message);
     SqlError::of_server(
         format!("ERROR {state} ({code}): {message}"),
         if OVER_LIMIT.contains(&code) { "" } else { &state },
