@@ -9,12 +9,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
-use quorate_node::extension::{SendError, Undelayed};
+use quorate_node::extension::SendError;
 use quorate_protocol::migration::PROBED_KEYS_MAX;
 use quorate_protocol::{Consistency, Query, Refusal, Txn, calls};
 use quorate_state::{Key, KeyOperation, KeyValue, KeyVerb, SessionReference, TxnError, TxnOperation};
 use tokio::time::timeout;
 
+use super::takeover::Undelayed;
 use super::{Migrator, failed_at};
 
 /// Requests are held meanwhile.

@@ -10,6 +10,7 @@ mod lock_delays;
 mod overview;
 mod separate;
 mod snapshot;
+mod takeover;
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use quorate_state::{Migration, MigrationStep, Operation, Phase, Response};
 
 pub(crate) use self::join_check::JoinCheck;
 use self::lock_delays::LastProbe;
+use self::takeover::Takeover;
 use crate::error::MigrationError;
 use crate::members::{consul_servers, live_consul_servers};
 use crate::migration::Reports;
@@ -145,7 +147,7 @@ impl extension::Migrator for Migrator {
     }
 
     fn restore(&self, epoch: u64, client: Option<IpAddr>) -> Restore {
-        self.internals().restore(epoch, self.last_probe.take(epoch), client)
+        self.internals().import(Box::new(Takeover::new(epoch, self.last_probe.take(epoch))), client)
     }
 
     fn read(&self, body: Body, client: Option<IpAddr>) -> BoxFuture<'_, Result<Reply, Refusal>> {

@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 
 use crate::federation::wan::Wan;
 use crate::node::handle::Handle;
-use crate::node::restore::Restore;
+use crate::node::restore::{Import, Restore};
 use crate::node::{Asker, Node};
 use crate::routing::Upstream;
 use crate::store::Store;
@@ -119,9 +119,9 @@ impl<'a> Internals<'a> {
         Box::new(move || client.upgrade().iter().for_each(|client| client.contact().regain()))
     }
 
-    /// Starts taking over the state of other servers. It fails unless it ends in this epoch of the migration.
-    pub fn restore(self, epoch: u64, undelayed: Arc<super::Undelayed>, client: Option<IpAddr>) -> Restore {
-        Restore::in_migration(self.0, epoch, undelayed, client)
+    /// Starts taking over the state of other servers.
+    pub fn import(self, import: Box<dyn Import>, client: Option<IpAddr>) -> Restore {
+        Restore::import(self.0, import, client)
     }
 
     /// Streams an archive of a server's state, leaving out the membership checks of these nodes.

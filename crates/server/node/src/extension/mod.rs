@@ -9,6 +9,7 @@
 //! | [`WanExtension`], [`Adapter`], [`Source`] | datacenters of a different kind, and replication from them |
 //! | [`TokenAuthority`] | who decides about tokens while a server is on standby |
 //! | [`FallbackRegistrar`] | a second way to get an agent's certificate |
+//! | [`Import`] | changes to a state that is taken over from other servers |
 //! | [`Migrator`] | the steps of a migration, for the HTTP API |
 //!
 //! Unlike the rest of this crate's interface, [`Internals`] checks no permissions.
@@ -28,7 +29,7 @@ pub use crate::leader::mark_failed;
 pub use crate::membership::admission::Admission;
 pub use crate::membership::choice::preference;
 pub use crate::membership::connections::Connections;
-pub use crate::node::restore::Undelayed;
+pub use crate::node::restore::Import;
 pub use crate::routing::link::{Adapter, Link, Resolution, Source};
 pub use crate::routing::members::{
     ACQUAINTED_AFTER, Servers, allows_consul_agents, claimants, collect_changes, is_claimant, servers,

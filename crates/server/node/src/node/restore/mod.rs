@@ -2,20 +2,16 @@
 //!
 //! **Invariant:** nothing of a snapshot is visible before all of it has arrived and its checksums match.
 
-mod lock_delays;
 mod staged;
 mod trial;
 mod upload;
 
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use quorate_protocol::{Caller, Refusal, RestoreError};
 
-use self::lock_delays::LockDelays;
-pub use self::lock_delays::Undelayed;
 use self::staged::Staged;
-pub use self::staged::{Restored, unusable};
+pub use self::staged::{Import, Restored, unusable};
 pub use self::trial::{failing_ca, failing_logins};
 use self::upload::Upload;
 use crate::node::handle::Handle;
@@ -46,10 +42,9 @@ impl Restore {
         }))
     }
 
-    /// Starts taking over the state of other servers, in this epoch of a migration.
-    pub(crate) fn in_migration(node: &Handle, epoch: u64, undelayed: Arc<Undelayed>, client: Option<IpAddr>) -> Self {
-        let staged = Staged::begin(node, "", Caller::itself(), client).in_migration(epoch, LockDelays::new(undelayed));
-        Self(Method::Staged(Box::new(staged)))
+    /// Starts taking over the state of other servers.
+    pub(crate) fn import(node: &Handle, import: Box<dyn Import>, client: Option<IpAddr>) -> Self {
+        Self(Method::Staged(Box::new(Staged::begin(node, "", Caller::itself(), client).with_import(import))))
     }
 
     /// Takes the next bytes of the archive.

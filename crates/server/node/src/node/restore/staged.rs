@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use quorate_protocol::archive::{ArchiveError, ArchiveReader, Next, RECORD_BYTES, RESTORE_BYTES_MAX};
 use quorate_protocol::{Caller, Refusal, RestoreError, calls};
-use quorate_state::{AclEntry, Index, MigrationStep, Operation, Record, Response, RestoreStep};
+use quorate_state::{AclEntry, Index, Operation, Record, Response, RestoreStep};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::lock_delays::LockDelays;
 use crate::node::handle::Handle;
 use crate::reads::Templates;
 
@@ -39,8 +38,16 @@ pub(super) struct Staged {
     stepped: Instant,
     /// Whether the state holds any part of it.
     is_begun: bool,
-    /// The epoch of the migration that it is part of, and what that adds to Consul's state.
-    migration: Option<(u64, LockDelays)>,
+    import: Option<Box<dyn Import>>,
+}
+
+/// Adapts a restore of the state of other servers.
+pub trait Import: Send + Sync {
+    /// Changes the records of the next step. `archive_index` is the last index in the archive.
+    fn amend(&mut self, records: &mut Vec<Record>, archive_index: Index);
+
+    /// What is proposed for a step.
+    fn operation(&self, step: RestoreStep) -> Operation;
 }
 
 /// The result of a restore.
@@ -142,16 +149,6 @@ impl Reading {
     }
 }
 
-impl Reading {
-    /// Lets our indexes start above Consul's log, not only above its tables. It also numbers certificates by its log, and
-    /// its agents ignore a renewal with a lower index.
-    fn continue_after_log(&mut self) {
-        if let Some(Record::Header(header)) = self.step.first_mut() {
-            header.index = header.index.max(self.restored.index);
-        }
-    }
-}
-
 impl Staged {
     pub(super) fn begin(node: &Handle, datacenter: &str, caller: Caller, client: Option<IpAddr>) -> Self {
         let id = node.host().random.uuid();
@@ -167,12 +164,12 @@ impl Staged {
             started: Instant::now(),
             stepped: Instant::now(),
             is_begun: false,
-            migration: None,
+            import: None,
         }
     }
 
-    pub(super) fn in_migration(mut self, epoch: u64, delays: LockDelays) -> Self {
-        self.migration = Some((epoch, delays));
+    pub(super) fn with_import(mut self, import: Box<dyn Import>) -> Self {
+        self.import = Some(import);
         self
     }
 
@@ -224,9 +221,8 @@ impl Staged {
 
     /// Takes a step with the records so far, which may be none.
     async fn take_step(&mut self) -> Result<(), RestoreError> {
-        if let Some((_, delays)) = &mut self.migration {
-            self.reading.continue_after_log();
-            delays.add_to(&mut self.reading.step);
+        if let Some(import) = &mut self.import {
+            import.amend(&mut self.reading.step, self.reading.restored.index);
         }
         let records = std::mem::take(&mut self.reading.step);
         let bytes = std::mem::take(&mut self.reading.step_bytes);
@@ -241,8 +237,8 @@ impl Staged {
     }
 
     async fn propose(&self, step: RestoreStep) -> Result<(), RestoreError> {
-        let operation = match self.migration {
-            Some((epoch, _)) => Operation::Migrate(epoch, MigrationStep::Restore(step).into()),
+        let operation = match &self.import {
+            Some(import) => import.operation(step),
             None => Operation::Restore(step),
         };
         propose(&self.handle, &self.datacenter, self.caller.clone(), operation).await

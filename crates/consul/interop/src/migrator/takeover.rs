@@ -1,19 +1,49 @@
+//! Turns a snapshot of Consul into this cluster's state, in one epoch of a migration.
+//!
 //! Consul keeps lock delays in memory, so its snapshots lack them. A migration delays every key that may have had one,
 //! unless Consul has said that it has none.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_state::{Index, Key, Record};
+use quorate_node::extension::Import;
+use quorate_state::{Index, Key, MigrationStep, Operation, Record, RestoreStep};
 
 /// The lock delay of a session that names none.
 const DEFAULT_MS: u64 = 15_000;
 
+/// A restore that fails unless it ends in its epoch.
+pub(super) struct Takeover {
+    epoch: u64,
+    delays: LockDelays,
+}
+
+impl Takeover {
+    pub(super) fn new(epoch: u64, undelayed: Arc<Undelayed>) -> Self {
+        Self { epoch, delays: LockDelays::new(undelayed) }
+    }
+}
+
+impl Import for Takeover {
+    fn amend(&mut self, records: &mut Vec<Record>, archive_index: Index) {
+        // Our indexes start above Consul's log, not only above its tables. It also numbers certificates by its log, and
+        // its agents ignore a renewal with a lower index.
+        if let Some(Record::Header(header)) = records.first_mut() {
+            header.index = header.index.max(archive_index);
+        }
+        self.delays.add_to(records);
+    }
+
+    fn operation(&self, step: RestoreStep) -> Operation {
+        Operation::Migrate(self.epoch, MigrationStep::Restore(step).into())
+    }
+}
+
 /// Keys that had no lock delay after an index. A delay begins with a change of its key.
 #[derive(Debug, Default)]
-pub struct Undelayed {
-    pub keys: BTreeSet<Key>,
-    pub index: Index,
+pub(super) struct Undelayed {
+    pub(super) keys: BTreeSet<Key>,
+    pub(super) index: Index,
 }
 
 impl Undelayed {
@@ -23,7 +53,7 @@ impl Undelayed {
 }
 
 /// The sessions that caused the delays are gone, so their length is judged by those that are left.
-pub(super) struct LockDelays {
+struct LockDelays {
     undelayed: Arc<Undelayed>,
     longest_ms: u64,
     /// Consul keeps the tombstone of a key that was created again. A delay would refuse even its holder.
@@ -31,12 +61,12 @@ pub(super) struct LockDelays {
 }
 
 impl LockDelays {
-    pub(super) fn new(undelayed: Arc<Undelayed>) -> Self {
+    fn new(undelayed: Arc<Undelayed>) -> Self {
         Self { undelayed, longest_ms: 0, held: BTreeSet::new() }
     }
 
     /// Adds the delays for the next records of a snapshot. Consul writes sessions, then keys, then tombstones.
-    pub(super) fn add_to(&mut self, records: &mut Vec<Record>) {
+    fn add_to(&mut self, records: &mut Vec<Record>) {
         let mut keys = Vec::new();
         for record in records.iter() {
             match record {
