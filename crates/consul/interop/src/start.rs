@@ -93,8 +93,7 @@ async fn start_member(
     let kept = resume(&mut config, &mut settings, &*host.disk, directory.as_deref())?;
     let Settings { transport, migrates, allows_agents, datacenters, listener } = settings;
     let consul = migrates.then(|| transport.clone());
-    config.starts_on_standby = migrates;
-    config.token_authority = consul.clone().map(|consul| Arc::new(ConsulTokens(consul)) as _);
+    config.predecessors = consul.clone().map(|consul| Arc::new(ConsulTokens(consul)) as _);
     duties.extend(duties::all());
     let stand_in = Arc::new(StandIn::new(host.clone()));
     if let Some(wan) = &mut cluster.wan {

@@ -1,6 +1,7 @@
 //! A request as its handler sees it: the rest of the path, the parameters, and who is asking.
 
 mod body;
+mod standby;
 
 use std::borrow::Cow;
 use std::net::Ipv4Addr;
@@ -10,7 +11,6 @@ use futures_util::future::BoxFuture;
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 use quorate_base::account::Charge;
 use quorate_node::AgentToken;
-use quorate_node::extension::Migrator;
 use quorate_protocol as protocol;
 use quorate_protocol::{Access, Caller, Consistency, Permissions, Refusal, Resource, Served, calls};
 
@@ -175,30 +175,6 @@ impl Call {
             return Box::pin(self.serve_on_standby(request));
         }
         self.server.node.serve(request)
-    }
-
-    /// A server that waits for a migration refuses programs. With `?rehearsal`, its operator may read the state that it has.
-    async fn serve_on_standby(&self, request: protocol::Request) -> Served {
-        let node = &self.server.node;
-        if matches!(request.body, protocol::Body::Ask(_) | protocol::Body::Save(_)) && self.parameters.has("rehearsal")
-        {
-            let read = async { self.migrator().await?.read(request.body, self.peer).await };
-            return Served::Now(read.await);
-        }
-        match node.serve(request).await {
-            // Other nodes should treat it as stopped, but people should not read that it is.
-            Served::Now(Err(Refusal::NotRead(protocol::ReadError::Stopped(reason)))) => {
-                Served::Now(Err(Refusal::Failed(reason)))
-            }
-            served => served,
-        }
-    }
-
-    /// The steps of a migration, if the caller may direct one here.
-    pub(crate) async fn migrator(&self) -> Result<Box<dyn Migrator>, Refusal> {
-        let migrations = self.server.local.as_ref().and_then(|local| local.hooks.migrations.as_ref());
-        let absent = || Refusal::Conflict("this build of Quorate can't migrate from Consul".to_owned());
-        migrations.ok_or_else(absent)?.direct(self.caller()).await
     }
 
     /// The datacenter that the query names, unless that is this one.

@@ -8,7 +8,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use quorate_base::Host;
 use quorate_gossip::Gossip;
-use quorate_node::extension::{Announcement, SendError, TokenAuthority};
+use quorate_node::extension::{Announcement, Predecessors, SendError};
 use quorate_protocol::tags::Standing;
 use quorate_protocol::{BoxFuture, Caller, Holder, Refusal, calls};
 use quorate_state::Migration;
@@ -58,7 +58,7 @@ pub(crate) async fn announce(announcement: Arc<Announcement>, mut changes: watch
 /// Consul's servers decide about tokens until the switch. Any of them confirms a valid one, even without a leader.
 pub(crate) struct ConsulTokens(pub(crate) Arc<dyn ConsulTransport>);
 
-impl TokenAuthority for ConsulTokens {
+impl Predecessors for ConsulTokens {
     /// All are asked, because gossip doesn't know yet which of them a switch has just stopped.
     fn holder<'a>(&'a self, pool: &'a Gossip, caller: &'a Caller) -> BoxFuture<'a, Option<Result<Holder, Refusal>>> {
         let ask = |server| calls::resolve().by(caller.clone()).via(move |request| self.0.ask(&server, request));

@@ -242,7 +242,7 @@ impl Context {
         tokio::select! {
             () = tokio::time::sleep(wait) => Ok(()),
             () = self.call.peer.closing() => Err(Refusal::stopping()),
-            refusal = self.internals().until_standby() => Err(refusal),
+            error = self.internals().store().until_standby() => Err(error.into()),
         }
     }
 

@@ -40,7 +40,6 @@ pub use self::config::{AclConfig, DownPolicy};
 use self::followed::Followed;
 pub(crate) use self::resolve::is_far_ahead;
 pub use self::secondary::has_copies;
-pub use self::standby::TokenAuthority;
 pub use self::tokens::{AgentToken, AgentTokens};
 pub use self::validate::template as checked_template;
 pub(crate) use self::write::commit;
@@ -60,8 +59,6 @@ pub struct Acl {
     role: Role,
     gossip: Option<Gossip>,
     wan: Option<Arc<dyn LinkTable>>,
-    /// Who decides about tokens while this server is on standby.
-    authority: Option<Arc<dyn TokenAuthority>>,
     config: Followed,
     /// The agent's own tokens.
     pub(crate) tokens: Arc<AgentTokens>,
@@ -76,7 +73,6 @@ impl Acl {
         role: Role,
         gossip: Option<Gossip>,
         wan: Option<Arc<dyn LinkTable>>,
-        authority: Option<Arc<dyn TokenAuthority>>,
         config: Option<AclConfig>,
         tokens: Arc<AgentTokens>,
     ) -> Self {
@@ -87,7 +83,6 @@ impl Acl {
             role,
             gossip,
             wan,
-            authority,
             config: Followed::new(config),
             tokens,
             cache: Cache::default(),

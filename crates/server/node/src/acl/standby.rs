@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_consensus::BoxFuture;
-use quorate_gossip::Gossip;
-use quorate_protocol::{Bearer, Caller, Holder, Permissions, Refusal};
+use quorate_protocol::{Bearer, Holder, Permissions, Refusal};
 use tokio::time::timeout;
 
 use super::Acl;
@@ -12,14 +10,8 @@ use super::Acl;
 /// How long they may take.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The servers that have the data while this one is on standby.
-pub trait TokenAuthority: Send + Sync + 'static {
-    /// The first decision of any of those in this pool. `None` if none answers.
-    fn holder<'a>(&'a self, pool: &'a Gossip, caller: &'a Caller) -> BoxFuture<'a, Option<Result<Holder, Refusal>>>;
-}
-
 impl Acl {
-    /// The permissions that the state gives a caller, or the authority's if the state is only a copy.
+    /// The permissions that the state gives a caller, or those that the predecessors give it if the state is only a copy.
     pub(super) async fn unless_rehearsed(&self, stored: Permissions) -> Result<Permissions, Refusal> {
         if self.store.check_has_data().is_ok() { Ok(stored) } else { Box::pin(self.confirm(stored)).await }
     }
@@ -34,7 +26,7 @@ impl Acl {
         if is_configured && record.status.phase.is_moving() {
             return Ok(stored);
         }
-        let ask = async { self.authority.as_ref()?.holder(self.gossip.as_ref()?, caller).await };
+        let ask = async { self.store.standby.predecessors.as_ref()?.holder(self.gossip.as_ref()?, caller).await };
         match timeout(TIMEOUT, ask).await.ok().flatten() {
             Some(holder) => {
                 let Holder { accessor, rules, .. } = holder?;

@@ -60,23 +60,15 @@ impl<'a> Internals<'a> {
         }
         let node = self.node();
         let wait = node.leader_wait();
-        // Nothing else would end a wait here once the data has been handed back.
-        let may_move = node.store.is_migrating() && matches!(request.body, Body::Ask(_));
-        // Without a leader, an agent tries the next server, except for a snapshot. A remote server never does.
-        let served = match from {
-            Asker::Client(_) if matches!(request.body, Body::Save(_)) => node.serve(request, wait),
-            Asker::Client(_) => node.serve(request, wait.for_others()),
-            Asker::Remote(_) => node.serve_for_remote(request, wait),
-            Asker::Server | Asker::Removed => return Box::pin(async { Err(Refusal::NoPath) }),
-        };
-        Box::pin(async move {
-            let served = served.await;
-            tokio::select! {
-                biased;
-                reply = served.reply() => reply,
-                refusal = self.until_standby(), if may_move => Err(refusal),
+        match from {
+            // Without a leader, an agent tries the next server, except for a snapshot. A remote server never does.
+            Asker::Client(_) => {
+                let wait = if matches!(request.body, Body::Save(_)) { wait } else { wait.for_others() };
+                node.serve_until_standby(request, |request| node.serve(request, wait))
             }
-        })
+            Asker::Remote(_) => node.serve_until_standby(request, |request| node.serve_for_remote(request, wait)),
+            Asker::Server | Asker::Removed => Box::pin(async { Err(Refusal::NoPath) }),
+        }
     }
 
     /// Answers from the local state, even on standby.
@@ -93,18 +85,6 @@ impl<'a> Internals<'a> {
     pub fn confirm_state(self) -> BoxFuture<'a, Result<(), ReadError>> {
         let wait = self.node().leader_wait().for_others();
         Box::pin(async move { self.node().role.ready(Consistency::Default, wait).await.map(drop) })
-    }
-
-    /// Waits until this server is on standby, and returns what callers are told then.
-    pub async fn until_standby(self) -> Refusal {
-        let mut changes = self.store().migration_changes();
-        loop {
-            if let Err(error) = self.store().check_has_data() {
-                return error.into();
-            }
-            // The sender is part of the node, so this can't fail.
-            let _ = changes.changed().await;
-        }
     }
 
     /// Waits until this server has lost a leader that the others still have.

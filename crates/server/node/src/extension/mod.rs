@@ -7,7 +7,7 @@
 //! | [`Upstream`] | other servers for a client agent |
 //! | [`PortExtension`] | more calls and a second protocol on a server's port |
 //! | [`WanExtension`], [`Adapter`], [`Source`] | datacenters of a different kind, and replication from them |
-//! | [`TokenAuthority`] | who decides about tokens while a server is on standby |
+//! | [`Predecessors`] | who decides about tokens while a server is on standby |
 //! | [`FallbackRegistrar`] | a second way to get an agent's certificate |
 //! | [`Import`] | changes to a state that is taken over from other servers |
 //! | [`Migrator`] | the steps of a migration, for the HTTP API |
@@ -21,7 +21,7 @@ pub use quorate_consensus::Member as RaftMember;
 
 pub use self::internals::Internals;
 pub use self::migrator::{Migrations, Migrator};
-pub use crate::acl::{TokenAuthority, has_copies};
+pub use crate::acl::has_copies;
 pub use crate::certificates::enrolment::FallbackRegistrar;
 pub use crate::federation::wan::Rules as WanRules;
 pub use crate::federation::wan::member::{Participant, WanExtension};
@@ -36,4 +36,4 @@ pub use crate::routing::members::{
 };
 pub use crate::routing::{Delivery, LATE, SendError, Upstream, next_try};
 pub use crate::start::{Announcement, Membership, PortExtension, Started};
-pub use crate::store::Store;
+pub use crate::store::{Predecessors, Store};

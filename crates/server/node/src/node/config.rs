@@ -10,11 +10,12 @@ use quorate_consensus::NodeId;
 use quorate_gossip::Gossip;
 use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration, ServiceCaConfig};
 
-use crate::acl::{AclConfig, AgentTokens, TokenAuthority};
+use crate::acl::{AclConfig, AgentTokens};
 use crate::certificates::agent_ca::Issuing;
 use crate::federation::wan::Wan;
 use crate::routing::throttle::RequestRate;
 use crate::routing::{LeaderWait, Links, Peers, Timeouts};
+use crate::store::Predecessors;
 
 /// The usual [`Config::read_wait`]: just enough to replace a leader that has fallen silent.
 pub const READ_WAIT: Duration = Duration::from_millis(950);
@@ -38,10 +39,8 @@ pub struct Config {
     pub wan: Option<Arc<Wan>>,
     /// How requests get to other servers. Without it, anything that only the leader may answer is refused.
     pub peers: Option<Arc<dyn Peers>>,
-    /// Whether this server serves programs only once a migration has given it the data.
-    pub starts_on_standby: bool,
-    /// Who decides about tokens until then.
-    pub token_authority: Option<Arc<dyn TokenAuthority>>,
+    /// With these, this server is on standby until it has taken over their data.
+    pub predecessors: Option<Arc<dyn Predecessors>>,
     /// The gossip pool, which tracks which nodes are alive. Without it, the leader manages no nodes but its own.
     pub gossip: Option<Gossip>,
     /// How this server issues certificates to client agents. Without it, it issues none and trusts none that were
@@ -130,8 +129,7 @@ impl Config {
             consensus: None,
             datacenter: "dc1".to_owned(),
             peers: None,
-            starts_on_standby: false,
-            token_authority: None,
+            predecessors: None,
             primary_datacenter: None,
             wan: None,
             gossip: None,

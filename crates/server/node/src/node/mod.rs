@@ -8,6 +8,7 @@ pub(crate) mod handle;
 mod history;
 mod pipeline;
 pub(crate) mod restore;
+mod standby;
 
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 //!
 //! 1. [`serve`](Node::serve) chooses the datacenter: the one that the request names, the primary, or this one.
 //! 2. [`choose_server`](Node::choose_server) tries this node, and forwards the request if that names a different one.
-//! 3. [`check_standby`](Node::check_standby) refuses on a server that doesn't have the data.
+//! 3. [`check_standby`](Node::check_standby) refuses on a server that doesn't have the data; see `standby`.
 //! 4. [`answer`](Node::answer) applies the rate limits, and queues reads during overload. Then the part in charge
 //!    checks the permissions, and replies.
 //!
@@ -103,32 +103,6 @@ impl Node {
                 Box::pin(async move { node.check_standby(&request, wait).await.reply().await })
             });
             if waits { Served::Later(forwarded) } else { Served::Now(forwarded.await) }
-        })
-    }
-
-    /// Answers a request on this node, or refuses and names the node to ask. During a migration, programs get data
-    /// only while this cluster has it.
-    pub(crate) async fn check_standby(&self, request: &Request, wait: LeaderWait) -> Served {
-        if self.store.is_migrating() && request.body.rules().scope != Scope::Cluster && !request.caller.is_itself() {
-            return self.answer_unless_on_standby(request, wait).await;
-        }
-        self.answer(request, wait).await
-    }
-
-    /// The state itself refuses a late write. A read is checked again at its end, because this server may have learned
-    /// only while it caught up that the data was handed back.
-    fn answer_unless_on_standby<'a>(&'a self, request: &'a Request, wait: LeaderWait) -> BoxFuture<'a, Served> {
-        Box::pin(async move {
-            if let Err(error) = self.store.check_has_data() {
-                return Served::Now(Err(error.into()));
-            }
-            let store = self.store.clone();
-            let checked = move |reply| store.check_has_data().map_err(Into::into).and(reply);
-            match self.answer(request, wait).await {
-                served if request.body.is_write() => served,
-                Served::Now(reply) => Served::Now(checked(reply)),
-                Served::Later(waiting) => Served::Later(Box::pin(async move { checked(waiting.await) })),
-            }
         })
     }
 

@@ -86,10 +86,7 @@ impl Replicated {
         if changes.everything || changes.topics.len() >= TOPICS_MANY {
             retire(&self.host, before);
         }
-        self.store.sessions.follow(&self.store.published, changes);
-        if let Some(record) = self.state.migration() {
-            self.store.follow_migration(record);
-        }
+        self.store.follow(&self.state, changes);
     }
 }
 

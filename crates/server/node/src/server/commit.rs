@@ -143,11 +143,11 @@ impl Server {
         term: Option<u64>,
     ) -> Result<Attempt, ProposeError> {
         let Timestamp { term: stamped_in, now_ms } = self.timestamp()?;
-        // To the sender, fenced servers are like those without a leader: nothing was written, and it may try again.
-        if self.store.is_migrating() && self.store.published().is_fenced_against(operation) {
-            return Err(ProposeError::NotLeader { leader: None });
-        }
-        let format = self.store.published().format();
+        let format = match self.store.published() {
+            // To the sender, fenced servers are like those without a leader: nothing was written, and it may try again.
+            state if state.is_fenced_against(operation) => return Err(ProposeError::NotLeader { leader: None }),
+            state => state.format(),
+        };
         if format < FORMAT_BASELINE && !matches!(operation, Operation::ActivateFormat(_)) {
             return Err(ProposeError::NotLeader { leader: None });
         }

@@ -115,10 +115,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         allows_by_default,
         admits_servers: config.admits_servers,
     });
-    let store = Arc::new(Store::new(config.watches_max, &metrics));
-    if config.starts_on_standby {
-        store.expect_migration();
-    }
+    let store = Arc::new(Store::new(config.watches_max, &metrics, config.predecessors));
     let workers = Arc::new(Workers::new(host, config.account.clone()));
     let role = match config.consensus {
         Some(settings) => {
@@ -136,8 +133,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
     };
     let base = (local.clone(), store.clone(), workers.clone());
     let wan = config.wan.clone().map(|wan| wan as _);
-    let acl =
-        Acl::new(base.clone(), role.clone(), gossip.clone(), wan, config.token_authority, config.acl, config.tokens);
+    let acl = Acl::new(base.clone(), role.clone(), gossip.clone(), wan, config.acl, config.tokens);
     let acl = Arc::new(acl);
     if config.starts_relaxed {
         acl.relax();

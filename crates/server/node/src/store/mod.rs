@@ -12,11 +12,12 @@ use std::sync::Arc;
 use arc_swap::{ArcSwap, Guard};
 use quorate_base::metrics::Registry;
 use quorate_protocol::TooManyWatches;
-use quorate_state::{Session, SessionId, State, Topic};
+use quorate_state::{Changes, Session, SessionId, State, Topic};
 
 use self::clocks::{LeaderClock, SessionClock};
 use self::metrics::Metrics;
-use self::standby::MigrationWatch;
+pub use self::standby::Predecessors;
+use self::standby::Standby;
 use self::watch::{Watch, WatchTable};
 
 /// What the apply task shares with readers.
@@ -30,18 +31,18 @@ pub struct Store {
     /// The clock with which the leader stamps commands.
     pub(crate) clock: LeaderClock,
     pub(crate) metrics: Metrics,
-    migration: MigrationWatch,
+    pub(crate) standby: Standby,
 }
 
 impl Store {
-    pub(crate) fn new(watches_max: usize, registry: &Registry) -> Self {
+    pub(crate) fn new(watches_max: usize, registry: &Registry, predecessors: Option<Arc<dyn Predecessors>>) -> Self {
         Self {
             published: ArcSwap::from_pointee(State::default()),
             watches: WatchTable::new(watches_max),
             sessions: SessionClock::default(),
             clock: LeaderClock::default(),
             metrics: Metrics::new(registry),
-            migration: MigrationWatch::default(),
+            standby: Standby::new(predecessors),
         }
     }
 
@@ -53,6 +54,12 @@ impl Store {
     /// The state that this server has now, to keep.
     pub fn snapshot(&self) -> Arc<State> {
         self.published.load_full()
+    }
+
+    /// Updates what follows the state, after it was published with these changes.
+    pub(crate) fn follow(&self, state: &State, changes: &Changes) {
+        self.sessions.follow(&self.published, changes);
+        self.standby.follow(state);
     }
 
     /// Starts watching these topics. Call this before evaluating the query.

@@ -1,31 +1,47 @@
-//! During a migration, a server is on standby while other servers have the data. The record in the published state says
-//! when that is.
+//! Whether this server has the data. During a migration, it is on standby while other servers have it. The record in
+//! the published state says when that is.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use quorate_protocol::ReadError;
-use quorate_state::Migration;
+use quorate_consensus::BoxFuture;
+use quorate_gossip::Gossip;
+use quorate_protocol::{Caller, Holder, ReadError, Refusal};
+use quorate_state::{Migration, Phase, State};
 use tokio::sync::watch;
 
 use super::Store;
 
-/// See the module's description.
-#[derive(Default)]
-pub(super) struct MigrationWatch {
-    is_on: AtomicBool,
+/// The servers that have the data while this one is on standby.
+pub trait Predecessors: Send + Sync + 'static {
+    /// What the first of those in this pool says about a token. `None` if none answers.
+    fn holder<'a>(&'a self, pool: &'a Gossip, caller: &'a Caller) -> BoxFuture<'a, Option<Result<Holder, Refusal>>>;
+}
+
+pub(crate) struct Standby {
+    pub(crate) predecessors: Option<Arc<dyn Predecessors>>,
+    is_migrating: AtomicBool,
     record: watch::Sender<Arc<Migration>>,
 }
 
-impl Store {
-    /// From now on, the data is elsewhere unless the state says otherwise.
-    pub(crate) fn expect_migration(&self) {
-        self.migration.is_on.store(true, Ordering::Release);
+impl Standby {
+    /// With predecessors, the data is theirs unless the state says otherwise.
+    pub(super) fn new(predecessors: Option<Arc<dyn Predecessors>>) -> Self {
+        Self { is_migrating: predecessors.is_some().into(), predecessors, record: watch::Sender::default() }
     }
 
+    /// Takes note of a state that was just published.
+    pub(super) fn follow(&self, state: &State) {
+        let Some(record) = state.migration() else { return };
+        self.is_migrating.store(!record.is_finished, Ordering::Release);
+        self.record.send_if_modified(|known| std::mem::replace(known, record.clone()) != *record);
+    }
+}
+
+impl Store {
     /// Whether this server takes part in a migration, by its configuration or by its state.
     pub fn is_migrating(&self) -> bool {
-        self.migration.is_on.load(Ordering::Acquire)
+        self.standby.is_migrating.load(Ordering::Acquire)
     }
 
     /// Whether this server takes part in a migration, or its cluster has finished one.
@@ -40,13 +56,7 @@ impl Store {
 
     /// Subscribes to changes of the migration record.
     pub fn migration_changes(&self) -> watch::Receiver<Arc<Migration>> {
-        self.migration.record.subscribe()
-    }
-
-    /// Wakes those watchers after a batch was published.
-    pub(crate) fn follow_migration(&self, record: &Arc<Migration>) {
-        self.migration.is_on.store(!record.is_finished, Ordering::Release);
-        self.migration.record.send_if_modified(|known| std::mem::replace(known, record.clone()) != *record);
+        self.standby.record.subscribe()
     }
 
     /// Refuses to answer programs from a state that is empty, rehearsed or handed back.
@@ -57,5 +67,32 @@ impl Store {
         Err(ReadError::Stopped(
             "Consul's servers have the data until quorate migrate switch; ask a client agent".to_owned(),
         ))
+    }
+
+    /// Waits until this server is on standby, and returns the error that callers get then.
+    pub async fn until_standby(&self) -> ReadError {
+        let mut changes = self.migration_changes();
+        loop {
+            if let Err(error) = self.check_has_data() {
+                return error;
+            }
+            // The sender is part of the store, so this can't fail.
+            let _ = changes.changed().await;
+        }
+    }
+
+    /// Runs a task while the state takes writes, until it returns. After a pause, it starts afresh.
+    pub(crate) async fn while_writable<'a>(&self, start: impl Fn() -> BoxFuture<'a, ()>) {
+        if !self.is_migrating() {
+            return start().await;
+        }
+        let mut changes = self.migration_changes();
+        while changes.wait_for(|it| it.status.phase == Phase::Quorate).await.is_ok() {
+            tokio::select! {
+                biased;
+                _ = changes.wait_for(|it| it.status.phase != Phase::Quorate) => {}
+                () = start() => return,
+            }
+        }
     }
 }

@@ -8,6 +8,8 @@ use std::time::Duration;
 use quorate_base::metrics::Registry;
 use quorate_base::{Host, MemoryDisk, WallClock};
 use quorate_fakes::MemoryNetwork;
+use quorate_gossip::Gossip;
+use quorate_node::extension::Predecessors;
 use quorate_node::*;
 use quorate_peer::{Endpoint, Identity, OwnCertificate, Target, Tls, TlsSettings};
 use quorate_protocol::*;
@@ -281,9 +283,17 @@ async fn a_slow_server_that_has_greeted_is_the_only_one_asked() {
     }
 }
 
+struct Unreachable;
+
+impl Predecessors for Unreachable {
+    fn holder<'a>(&'a self, _: &'a Gossip, _: &'a Caller) -> BoxFuture<'a, Option<Result<Holder, Refusal>>> {
+        Box::pin(async { None })
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn the_ca_from_consul_counts_only_for_the_certificates_of_agents() {
-    let closed = Closed::start(|config| config.starts_on_standby = true).await;
+    let closed = Closed::start(|config| config.predecessors = Some(Arc::new(Unreachable))).await;
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.distinguished_name.push(rcgen::DnType::CommonName, "Consul");

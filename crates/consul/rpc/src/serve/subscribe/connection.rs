@@ -34,7 +34,7 @@ pub(crate) async fn serve(peer: &Arc<ConsulPeer>, stream: Box<dyn Stream>) -> io
         // After a handshake, the agent would not try the next server.
         biased;
         () = Internals::of(&peer.node).until_cut_off() => Ok(()),
-        _ = Internals::of(&peer.node).until_standby() => Ok(()),
+        _ = Internals::of(&peer.node).store().until_standby() => Ok(()),
         () = peer.closing() => Ok(()),
         ended = run(peer, stream) => ended,
     }

@@ -27,7 +27,7 @@ use quorate_base::metrics::Sample;
 use quorate_consensus::{BoxFuture, ReadError, Role};
 use quorate_gossip::Gossip;
 use quorate_protocol::ProposeError;
-use quorate_state::{Operation, Phase, Response};
+use quorate_state::{Operation, Response};
 use tokio::time::{Instant, MissedTickBehavior};
 use tracing::{info, warn};
 
@@ -49,8 +49,7 @@ pub trait Duty: Send + Sync + 'static {
     /// more to do in this term.
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()>;
 
-    /// Whether it goes on while a migration keeps the state from taking writes. Other duties rest then, and start afresh
-    /// afterwards.
+    /// Whether it goes on while the state takes no writes. Other duties pause then, and start afresh afterwards.
     fn runs_on_standby(&self) -> bool {
         false
     }
@@ -202,17 +201,8 @@ async fn lead(leader: &Leader, duties: &[Arc<dyn Duty>]) {
 
 /// Runs a duty whenever it may run, until it returns.
 async fn perform(duty: &dyn Duty, leader: &Leader) {
-    if duty.runs_on_standby() || !leader.store.is_migrating() {
-        return duty.run(leader.clone()).await;
-    }
-    let mut changes = leader.store.migration_changes();
-    while changes.wait_for(|it| it.status.phase == Phase::Quorate).await.is_ok() {
-        tokio::select! {
-            biased;
-            _ = changes.wait_for(|it| it.status.phase != Phase::Quorate) => {}
-            () = duty.run(leader.clone()) => return,
-        }
-    }
+    let start = || duty.run(leader.clone());
+    if duty.runs_on_standby() { start().await } else { leader.store.while_writable(start).await }
 }
 
 /// Waits until a watch wakes; forever without one.
