@@ -6,6 +6,7 @@ use std::time::Duration;
 use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
 use hyper::{HeaderMap, Method, StatusCode};
+use quorate_base::Backoff;
 use serde::de::DeserializeOwned;
 
 use super::connection::{ANSWER_BYTES_MAX, decode, next_chunk, refused, with_jitter};
@@ -16,9 +17,7 @@ use crate::changes::{Changes, EVENT_STREAM, End};
 
 /// A stream that has missed four keep-alives counts as lost.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
-/// The pause after a failure. It doubles with each further one, up to the maximum.
-const RETRY: Duration = Duration::from_millis(250);
-const RETRY_MAX: Duration = Duration::from_secs(10);
+const BACKOFF: Backoff = Backoff::from_millis(250, 10_000);
 
 /// What to follow.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -53,7 +52,7 @@ pub struct ChangeStream {
     last_id: String,
     body: Option<Incoming>,
     buffer: EventBuffer,
-    retry: Duration,
+    backoff: Backoff,
 }
 
 impl Client {
@@ -90,7 +89,7 @@ impl Client {
             last_id: if query.index == 0 { String::new() } else { query.index.to_string() },
             body: None,
             buffer: EventBuffer::default(),
-            retry: RETRY,
+            backoff: BACKOFF,
         }
     }
 }
@@ -121,8 +120,7 @@ impl ChangeStream {
             }
             // Clients that lost the same agent must not come back together.
             let percent = 50 + (RandomState::new().hash_one(0_u8) % 50) as u32;
-            tokio::time::sleep(self.retry * percent / 100).await;
-            self.retry = (self.retry * 2).min(RETRY_MAX);
+            tokio::time::sleep(self.backoff.fail() * percent / 100).await;
         }
     }
 
@@ -169,7 +167,7 @@ impl ChangeStream {
             };
             self.last_id = String::from_utf8_lossy(field(&text, "id")).into_owned();
             if event.is_some() {
-                self.retry = RETRY;
+                self.backoff.reset();
                 return Ok(event);
             }
         }

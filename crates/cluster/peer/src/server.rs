@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::clients::Clients;
-use quorate_base::network::{self, Listener};
+use quorate_base::network::{self, ACCEPT_RETRY, Listener};
 use quorate_base::throttle::LogThrottle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
@@ -20,10 +20,6 @@ use crate::links::Links;
 use crate::local::{Local, changed};
 use crate::machine::Ended;
 use crate::quota::Limits;
-
-/// How long to wait after a connection could not be accepted. Usually file descriptors have run out, and others must
-/// close first.
-const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
 /// The minimum interval between warnings about one address.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);

@@ -15,7 +15,7 @@ use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_base::clients::Clients;
-use quorate_base::network::{Listener, Stream};
+use quorate_base::network::{ACCEPT_RETRY, Listener, Stream};
 use quorate_base::panics::contain;
 use quorate_failover::Failover;
 use quorate_topology::Refused;
@@ -47,8 +47,6 @@ const CONNECTION_AGE_MAX: Duration = Duration::from_secs(60);
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a client waits for a mutation. A recovery may have long relay logs to apply, and slow hooks to run.
 const MUTATION_TIMEOUT: Duration = Duration::from_secs(600);
-/// How long to wait after a connection could not be accepted. Usually file descriptors have run out.
-const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
 /// Serves the API until the future is dropped. Connections beyond the limits are closed immediately. New settings
 /// apply from the next request on.

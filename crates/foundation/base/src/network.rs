@@ -48,6 +48,10 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send + 'static> Stream for T {}
 /// An accepted stream and the address it comes from.
 pub type Accepted = (Box<dyn Stream>, SocketAddr);
 
+/// How long to wait after a connection could not be accepted. Usually file descriptors have run out, and others must
+/// close first.
+pub const ACCEPT_RETRY: Duration = Duration::from_millis(100);
+
 /// Accepts streams until it is dropped.
 pub trait Listener: Send + 'static {
     /// Accepts the next stream. An error concerns one stream, or a shortage of resources; the listener stays open.

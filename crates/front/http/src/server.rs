@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use quorate_base::metrics::{INTERVAL, Registry};
+use quorate_base::network::ACCEPT_RETRY;
 use quorate_node::Handle;
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use tokio::task::coop::unconstrained;
@@ -27,9 +28,6 @@ pub struct Server {
     shared: Arc<Shared>,
 }
 
-/// How long to wait after a connection could not be accepted. Usually file descriptors have run out, and others must
-/// close first.
-const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 /// How long a refused client may take to read why.
 const REFUSAL_TIMEOUT: Duration = Duration::from_millis(100);
 /// What a client reads when the server has too many connections.

@@ -5,12 +5,11 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use quorate_agent::Agent;
 use quorate_base::Host;
 use quorate_base::metrics::Registry;
-use quorate_base::network::Stream;
+use quorate_base::network::{ACCEPT_RETRY, Stream};
 use quorate_config::Settings;
 use quorate_http::Xds;
 use quorate_http::tls::Tls;
@@ -26,8 +25,6 @@ use super::{listening, open_files};
 
 /// The first byte of a TLS handshake. HTTP/2 begins with a letter.
 const TLS_HANDSHAKE: u8 = 0x16;
-/// The pause after a connection could not be accepted, usually for lack of files.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// xDS while it is served.
 pub(super) struct Running {
@@ -125,7 +122,7 @@ async fn serve(server: Server, listener: Listener, tls: Option<Arc<Tls>>, demand
     loop {
         match accept(&listener).await {
             Ok(stream) => server.accept(Box::pin(open(stream, tls.clone(), demand))),
-            Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
+            Err(_) => tokio::time::sleep(ACCEPT_RETRY).await,
         }
     }
 }

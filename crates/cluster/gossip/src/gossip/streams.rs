@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::account::NoRoom;
-use quorate_base::network::{Accepted, Listener, Stream};
+use quorate_base::network::{ACCEPT_RETRY, Accepted, Listener, Stream};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{sleep, timeout};
 
@@ -25,9 +25,6 @@ const LARGE_BYTES: usize = 32 << 10;
 
 /// The size of a member in an exchange, in bytes, to guess the length of a message before it is encoded.
 const MEMBER_BYTES: usize = 256;
-
-/// How long to wait after a stream could not be accepted. Usually file descriptors have run out.
-const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
 /// How long, and up to how many bytes, to read on after refusing a request. If a stream is closed while the other side
 /// still sends, it may never see the answer.

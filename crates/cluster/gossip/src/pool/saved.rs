@@ -14,6 +14,8 @@ use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use quorate_base::Backoff;
+
 use super::Pool;
 use super::report::Report;
 use crate::swim::Random;
@@ -87,12 +89,10 @@ impl SavedState {
     }
 }
 
-/// The longest pause between two tries to find the pool again.
-const PAUSE_MAX: Duration = Duration::from_secs(30);
-/// The first pause. Each further one is twice as long.
-const PAUSE_MIN: Duration = Duration::from_millis(250);
-/// The shortest pause between two calls to missing members. They may need some seconds to give up the old addresses.
-const MISSING_PAUSE_MIN: Duration = Duration::from_secs(1);
+/// The pauses between tries to find the pool again.
+const BACKOFF: Backoff = Backoff::from_millis(250, 30_000);
+/// Those between calls to missing members. They may need some seconds to give up the old addresses.
+const MISSING_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), BACKOFF.max());
 /// After that, the pause is this fraction of the time since the start.
 const MISSING_PAUSE_PART: u32 = 16;
 /// How long missing members are sought. Some are gone for good, and their addresses go to other machines.
@@ -103,7 +103,7 @@ pub(super) struct Search {
     addresses: Vec<SocketAddr>,
     started: Duration,
     next: Duration,
-    pause: Duration,
+    backoff: Backoff,
 }
 
 impl Search {
@@ -111,7 +111,7 @@ impl Search {
         // Members that are restarted together should not all ask the same one first.
         let first = random.below(addresses.len());
         addresses.rotate_left(first);
-        Self { addresses, started: now, next: now, pause: PAUSE_MIN }
+        Self { addresses, started: now, next: now, backoff: BACKOFF }
     }
 
     pub(super) fn due(&self) -> Option<Duration> {
@@ -158,13 +158,12 @@ impl Pool {
             self.search.addresses.clear();
         } else if !is_alone {
             self.search.addresses = self.missing_addresses();
-            self.search.pause = (elapsed / MISSING_PAUSE_PART).clamp(MISSING_PAUSE_MIN, PAUSE_MAX);
+            self.search.backoff = Backoff::new(MISSING_BACKOFF.after_time(elapsed / MISSING_PAUSE_PART), BACKOFF.max());
         }
         if self.search.addresses.is_empty() {
             return;
         }
-        self.search.next = now + self.search.pause;
-        self.search.pause = PAUSE_MAX.min(self.search.pause * 2);
+        self.search.next = now + self.search.backoff.fail();
         self.search.addresses.rotate_left(1);
         self.report(Report::Rejoin(self.search.addresses[0]));
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_base::Random;
+use quorate_base::{Backoff, Random};
 use tokio::time::Instant;
 
 use crate::dial::Target;
@@ -11,10 +11,8 @@ use crate::error::{DialError, DialProblem};
 use crate::identity::Role;
 use crate::outbound::Outbound;
 
-/// The shortest time between two attempts.
-const PAUSE_MIN: Duration = Duration::from_millis(30);
-/// The longest pause. It bounds how long a node stays unreachable after a broken network is repaired.
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// The longest pause bounds how long a node stays unreachable after a broken network is repaired.
+const BACKOFF: Backoff = Backoff::from_millis(30, 1_000);
 /// Servers wait for each other, and there are few. So they pause only for this fraction of the time for which a node
 /// has been unreachable, and one that restarts within a second is found within 50 ms.
 const SERVER_PAUSE_PART: u32 = 40;
@@ -122,8 +120,8 @@ impl State {
     /// There is reason to believe that the next attempt succeeds.
     fn hurry(&mut self) {
         match &mut self.connection {
-            Connection::Failed { tried_at, retry_at, .. } => *retry_at = (*retry_at).min(*tried_at + PAUSE_MIN),
-            Connection::Opening { since, until } => *until = Some(*since + PAUSE_MIN),
+            Connection::Failed { tried_at, retry_at, .. } => *retry_at = (*retry_at).min(*tried_at + BACKOFF.min()),
+            Connection::Opening { since, until } => *until = Some(*since + BACKOFF.min()),
             // If it belongs to a previous run of the node, it ends now.
             Connection::Open(connection) => connection.ping(),
             Connection::Closed => {}
@@ -232,7 +230,7 @@ pub(super) fn pause(out_for: Duration, caller: Role, random: &dyn Random) -> Dur
         // Twice as long each time: there are thousands of client agents, and they have other servers to turn to.
         Role::Client => out_for,
     };
-    let longest = wanted.clamp(PAUSE_MIN, PAUSE_MAX);
+    let longest = BACKOFF.after_time(wanted);
     // Between half of it and all of it; at most a second, so nothing is cut off.
     longest / 2 + Duration::from_micros(random.below(longest.as_micros() as u64 / 2))
 }
@@ -270,8 +268,8 @@ mod tests {
 
     #[test]
     fn pauses_differ_and_have_a_limit() {
-        assert!(pause(Duration::ZERO, Role::Server, &Fixed(14_999)) < PAUSE_MIN);
-        assert!(pause(Duration::MAX, Role::Client, &Fixed(499_999)) < PAUSE_MAX);
+        assert!(pause(Duration::ZERO, Role::Server, &Fixed(14_999)) < BACKOFF.min());
+        assert!(pause(Duration::MAX, Role::Client, &Fixed(499_999)) < BACKOFF.max());
     }
 
     #[test]

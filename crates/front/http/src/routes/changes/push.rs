@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use hyper::StatusCode;
+use quorate_base::Backoff;
 use quorate_base::account::Charge;
 use quorate_base::panics::contain;
 use quorate_protocol::feed::Cursor;
@@ -24,10 +25,8 @@ use crate::shared::stopping;
 const PIECE_BYTES: usize = 16 << 10;
 /// The pieces of a larger event are copies, so that a stalled connection can't keep all of it alive.
 const SLICED_BYTES_MAX: usize = 1 << 20;
-/// The first pause after a limit was reached.
-const PAUSE_MIN: Duration = Duration::from_millis(500);
-/// The longest such pause.
-const PAUSE_MAX: Duration = Duration::from_secs(4);
+/// The pauses after a limit was reached.
+const BACKOFF: Backoff = Backoff::from_millis(500, 4_000);
 /// The node may end any wait early with nothing. This keeps the task from spinning if it does that again and again.
 const EMPTY_BATCH_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -83,7 +82,7 @@ impl Push {
                     if paused < server.settings.stall_timeout => {}
                 sent => return sent,
             }
-            let pause = server.node.host().random.jittered(paused.clamp(PAUSE_MIN, PAUSE_MAX));
+            let pause = server.node.host().random.jittered(BACKOFF.after_time(paused));
             self.send(&Bytes::from_static(events::KEEP_ALIVE)).await?;
             sleep(pause).await;
             paused += pause;

@@ -2,15 +2,17 @@
 
 use std::sync::Arc;
 
+use quorate_base::Backoff;
 use quorate_ca::{Certificate, active_root, is_signer_of};
 use quorate_protocol::Refusal;
 use quorate_state::{Index, Secret};
 
 use super::roots::KnownRoots;
 
-/// The pauses after failed renewals grow from the first to the second, plus up to as much again at random.
-const RETRY_MS_MIN: u64 = 500;
-const RETRY_MS_MAX: u64 = 15_000;
+/// The pauses after failed renewals. Each gets up to as much again at random.
+const BACKOFF: Backoff = Backoff::from_millis(500, 15_000);
+/// How long a new leaf is kept at least.
+const KEPT_MS_MIN: u64 = 500;
 
 /// A service's certificate with its key.
 #[derive(Debug)]
@@ -35,7 +37,7 @@ pub(super) struct Slot {
     pub(super) is_signing: bool,
     /// Why the last attempt failed, if it did.
     pub(super) failure: Option<Refusal>,
-    retry_ms: u64,
+    failures: u32,
     /// Whether the CA has changed its signer since the last attempt.
     pub(super) is_superseded: bool,
     /// The roots that the leaf needs no more comparing with. So each change causes one renewal at most.
@@ -71,16 +73,17 @@ impl Slot {
             Ok(leaf) => {
                 // After 60 to 90 % of its time, as in Consul.
                 let left_ms = leaf.certificate.valid_ms.end.saturating_sub(now_ms);
-                self.due_ms = now_ms + RETRY_MS_MIN.max(left_ms / 10 * 6 + random % (left_ms / 10 * 3 + 1));
+                self.due_ms = now_ms + KEPT_MS_MIN.max(left_ms / 10 * 6 + random % (left_ms / 10 * 3 + 1));
                 let index = leaf.index.max(self.leaf.as_ref().map_or(0, |old| old.index + 1));
-                (self.leaf, self.failure, self.retry_ms) = (Some(Arc::new(Leaf { index, ..leaf })), None, 0);
+                (self.leaf, self.failure, self.failures) = (Some(Arc::new(Leaf { index, ..leaf })), None, 0);
             }
             Err(refusal) => {
                 if refusal.is_lasting_denial() {
                     self.leaf = None;
                 }
-                self.retry_ms = (2 * self.retry_ms).clamp(RETRY_MS_MIN, RETRY_MS_MAX);
-                (self.due_ms, self.failure) = (now_ms + self.retry_ms + random % self.retry_ms, Some(refusal));
+                let pause_ms = BACKOFF.after(self.failures).as_millis() as u64;
+                self.failures = self.failures.saturating_add(1);
+                (self.due_ms, self.failure) = (now_ms + pause_ms + random % pause_ms, Some(refusal));
             }
         }
     }

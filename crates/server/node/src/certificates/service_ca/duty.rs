@@ -76,7 +76,7 @@ impl ServiceIssuer {
         let ca = self.current();
         let leaf_ms = Settings::of(&ca.config).map_or(u64::MAX, |settings| settings.leaf_ttl_ms);
         let own_ms = signing_certificate(&ca).map_or(u64::MAX, |certificate| certificate.lifetime_ms());
-        Duration::from_millis(leaf_ms.min(own_ms) / ROUNDS_PER_LIFETIME).clamp(BACKOFF.after(0), INTERVAL_MAX)
+        Duration::from_millis(leaf_ms.min(own_ms) / ROUNDS_PER_LIFETIME).clamp(BACKOFF.min(), INTERVAL_MAX)
     }
 
     async fn maintain_roots(&self, term: u64) -> Result<(), Refusal> {

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_base::Host;
 use quorate_base::network::without_node_name;
+use quorate_base::{Backoff, Host};
 use quorate_gossip::{Gossip, JoinError, JoinProblem};
 use quorate_protocol::BoxFuture;
 use tokio::sync::{Mutex, Notify};
@@ -118,7 +118,7 @@ impl Attempt {
 pub(crate) async fn join(host: &Host, gossip: &Gossip, joining: &Joining) -> Result<(), NotJoined> {
     let started = Instant::now();
     let give_up = (joining.retries_max > 0).then(|| started + joining.interval * joining.retries_max);
-    let mut pause = PAUSE_MIN.min(joining.interval);
+    let mut backoff = Backoff::new(PAUSE_MIN, joining.interval).gentle();
     let mut reported = BTreeMap::new();
     loop {
         let Attempt { others, problems, .. } =
@@ -133,6 +133,7 @@ pub(crate) async fn join(host: &Host, gossip: &Gossip, joining: &Joining) -> Res
                 .for_each(|(address, problem)| warn!(address, problem, "joining failed; it will be retried"));
             reported = problems.clone();
         }
+        let pause = backoff.fail();
         if give_up.is_some_and(|give_up| Instant::now() + pause > give_up) {
             // Others may have found this node, and the first node of a pool may list only itself.
             if problems.is_empty() || gossip.statistics().members > 1 {
@@ -141,7 +142,6 @@ pub(crate) async fn join(host: &Host, gossip: &Gossip, joining: &Joining) -> Res
             return Err(NotJoined { waited_ms: started.elapsed().as_millis() as u64, problems });
         }
         sleep(host.random.jittered(pause)).await;
-        pause = (pause * 3 / 2).min(joining.interval);
     }
 }
 
