@@ -9,11 +9,12 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
+use quorate_base::{Backoff, Follower};
 use quorate_mesh::{ConfigQuery, Rules};
 use quorate_node::Handle;
 use quorate_protocol::{Ask, Caller, Consistency, Query, ReadError, Refusal, Wait, calls};
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 /// Bounds on the cache. Beyond them, the rules that went unused for the longest time are dropped.
 const ENTRIES_MAX: usize = 1_024;
@@ -22,9 +23,9 @@ const BYTES_MAX: usize = 64 << 20;
 const IDLE_MAX: Duration = Duration::from_hours(72);
 /// How long to wait for a change before asking again.
 const WAIT: Duration = Duration::from_mins(10);
-/// The pause after an answer, which batches changes, and after a failure.
-const PAUSE: Duration = Duration::from_millis(10);
-const RETRY: Duration = Duration::from_secs(1);
+/// The least time between two queries.
+const INTERVAL_MIN: Duration = Duration::from_millis(10);
+const BACKOFF: Backoff = Backoff::from_millis(1_000, 1_000);
 /// Longer rules are parsed on a different thread.
 const SHORT_BYTES_MAX: usize = 16 << 10;
 
@@ -106,19 +107,19 @@ impl IntentionCache {
     }
 
     async fn follow(self, node: Handle, key: Key) {
-        let mut wait = None;
+        let mut follower = Follower::new(INTERVAL_MIN, BACKOFF, node.host().random.clone());
         while self.table().get(&key).is_some_and(|cached| cached.used.elapsed() < IDLE_MAX) {
-            // After a failure the next query doesn't wait: the cluster may be a rebuilt one, with smaller indexes.
-            match self.refresh(&node, &key, wait.take()).await {
-                Ok(seen) => wait = Some(Wait { seen, at_most: WAIT }),
-                Err(refusal) if is_final(&refusal) => break,
+            let index = self.refresh(&node, &key, follower.seen().map(|seen| Wait { seen, at_most: WAIT })).await;
+            match &index {
+                Ok(_) => {}
+                Err(refusal) if is_final(refusal) => break,
                 Err(_) => {
                     if let Some(cached) = self.table().get_mut(&key) {
                         cached.lost.get_or_insert_with(Instant::now);
                     }
                 }
             }
-            sleep(if wait.is_some() { PAUSE } else { RETRY }).await;
+            follower.advance(index.ok()).await;
         }
         self.table().remove(&key);
     }

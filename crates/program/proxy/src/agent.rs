@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use quorate_api::client::{Client, Query, RawAnswer};
-use quorate_base::Backoff;
+use quorate_base::{Backoff, Follower, Host};
 use serde_json::Value;
-use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::error::{Error, within};
 
@@ -55,35 +54,29 @@ pub async fn sidecar_of(client: &Client, service_id: &str) -> Result<String, Err
 
 /// Calls `changed` with a route's answer, and again with each different one. Errors are logged, and it never ends.
 pub(crate) async fn follow(client: &Client, path: &str, changed: &(dyn Fn(&Value) -> Result<(), Error> + Sync)) {
-    let fresh = Query { wait: Some(WAIT), ..Query::default() };
-    let mut query = fresh.clone();
+    let mut follower = Follower::new(INTERVAL_MIN, BACKOFF, Host::real().random);
+    let mut hash = String::new();
     let mut last = None;
-    let mut backoff = BACKOFF;
     loop {
-        let asked_at = Instant::now();
-        let answer = within(WAIT + ANSWER_TIMEOUT, client.raw_get(path, &[], &query)).await.and_then(|answer| {
-            // An index goes back when Consul restores a snapshot.
-            query.index = if answer.index < query.index { 0 } else { answer.index };
-            query.hash.clone_from(&answer.hash);
-            json(answer)
-        });
-        match answer {
-            Ok(value) => {
+        let index = follower.seen().unwrap_or(0);
+        let query = Query { index, hash: std::mem::take(&mut hash), wait: Some(WAIT), ..Query::default() };
+        let answer = within(WAIT + ANSWER_TIMEOUT, client.raw_get(path, &[], &query)).await;
+        let index = match answer.and_then(|answer| Ok((answer.index, answer.hash.clone(), json(answer)?))) {
+            Ok((index, new_hash, value)) => {
                 if last.as_ref() != Some(&value)
                     && let Err(error) = changed(&value)
                 {
                     tracing::error!(path, %error, "Ignoring an unusable answer from the agent");
                 }
                 last = Some(value);
-                backoff.reset();
-                sleep_until(asked_at + INTERVAL_MIN).await;
+                hash = new_hash;
+                Some(index)
             }
             Err(error) => {
-                query = fresh.clone();
-                let pause = backoff.fail();
-                tracing::warn!(path, %error, retry_in = ?pause, "Request to the agent failed");
-                sleep(pause).await;
+                tracing::warn!(path, %error, "Request to the agent failed; retrying");
+                None
             }
-        }
+        };
+        follower.advance(index).await;
     }
 }

@@ -10,13 +10,12 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
-use quorate_base::{Backoff, Host};
+use quorate_base::{Backoff, Follower, Host};
 use quorate_node::Handle;
 use quorate_protocol::{Caller, ConfigQuery, Denial, Permissions, Refusal, Wait};
 use quorate_state::Index;
 use serde_json::Value;
 use tokio::sync::{Semaphore, watch};
-use tokio::time::{Instant, sleep, sleep_until};
 
 use self::read::has_invalid_filter;
 use self::room::{Allowance, Permit, QUERIES_OF_CLIENT_MAX, Room};
@@ -33,7 +32,7 @@ const WAIT: Duration = Duration::from_mins(10);
 /// Consul's servers don't end a wait when a token's rules change, and this agent may not notice a brief change.
 const WAIT_AT_CONSUL: Duration = Duration::from_mins(1);
 /// The least time between two queries. Changes within it are sent together.
-const PAUSE_MIN: Duration = Duration::from_millis(25);
+const INTERVAL_MIN: Duration = Duration::from_millis(25);
 const BACKOFF: Backoff = Backoff::from_millis(250, 5_000);
 /// How often prepared queries and the list of datacenters are read, since they can't wait for a change.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -143,13 +142,13 @@ impl Followed {
     }
 
     async fn follow(&self, (readers, input): &Key, known: &watch::Sender<Known>) {
-        let mut seen = None;
+        let is_polled = matches!(input, Input::Prepared { .. } | Input::Datacenters);
+        let interval = if is_polled { POLL_INTERVAL } else { INTERVAL_MIN };
+        let mut follower = Follower::new(interval, BACKOFF, self.host.random.clone());
         let mut lender = Weak::new();
-        let mut backoff = BACKOFF;
         loop {
-            let began = Instant::now();
             let at_most = if self.node.uses_consul_servers() { WAIT_AT_CONSUL } else { WAIT };
-            let wait = seen.map(|seen| Wait { seen, at_most: self.host.random.jittered(at_most) });
+            let wait = follower.seen().map(|seen| Wait { seen, at_most: self.host.random.jittered(at_most) });
             let read = match readers {
                 Readers::Token(caller, _) => self.read(caller, input, wait).await,
                 Readers::All => Box::pin(self.read_for_all(&mut lender, input, wait)).await,
@@ -160,20 +159,7 @@ impl Followed {
                 Err(refusal) => (None, after_failure(&known.borrow(), self.may_be_unknown(input), &refusal)),
             };
             known.send_if_modified(|old| *old != new && std::mem::replace(old, new.clone()) != new);
-            // After a failure the cluster may be a rebuilt one, with smaller indices.
-            let before = std::mem::replace(&mut seen, index);
-            if index.is_none() {
-                sleep(self.host.random.jittered(backoff.fail())).await;
-                continue;
-            }
-            backoff.reset();
-            let pause = match input {
-                Input::Prepared { .. } | Input::Datacenters => POLL_INTERVAL,
-                // A server that is stopping answers without waiting.
-                _ if index == before => BACKOFF.after(0),
-                _ => PAUSE_MIN,
-            };
-            sleep_until(began + pause).await;
+            follower.advance(index).await;
         }
     }
 

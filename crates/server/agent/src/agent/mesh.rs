@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_base::Backoff;
+use quorate_base::{Backoff, Follower};
 use quorate_protocol::Refusal;
 use tokio::sync::oneshot;
 
@@ -94,28 +94,25 @@ impl Agent {
     }
 
     async fn follow_defaults(&self, run: u64, id: &str, query: &DefaultsQuery) {
-        let mut seen = 0;
-        let mut backoff = BACKOFF;
+        let mut follower = Follower::new(BACKOFF.min(), BACKOFF, self.inner.host.random.clone());
         let mut has_warned = false;
         loop {
-            match self.inner.catalog.defaults(query, seen).await {
+            let index = match self.inner.catalog.defaults(query, follower.seen().unwrap_or(0)).await {
                 Ok((index, defaults)) => {
                     self.act(|machine, _| machine.set_defaults(run, id, defaults));
-                    seen = index.max(1);
                     has_warned = false;
-                    backoff.reset();
+                    Some(index.max(1))
                 }
                 Err(error) => {
-                    seen = 0;
                     // Short failures are normal while the agent joins, or the servers elect.
-                    let lasts = backoff.is_at_max() && error != Refusal::ConnectDisabled;
+                    let lasts = follower.keeps_failing() && error != Refusal::ConnectDisabled;
                     if lasts && !std::mem::replace(&mut has_warned, true) {
                         tracing::warn!(service = id, %error, "the central defaults of a proxy can't be read");
                     }
+                    None
                 }
-            }
-            // Also after an answer: a server that is stopping answers without waiting.
-            backoff.wait().await;
+            };
+            follower.advance(index).await;
         }
     }
 }

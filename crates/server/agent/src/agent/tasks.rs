@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use quorate_base::{Backoff, Follower};
 use tokio::sync::oneshot;
 
 use super::Agent;
@@ -16,12 +17,12 @@ const STEPS_AT_ONCE: usize = 16;
 
 /// How long to batch changes to this node before comparing entries.
 const REPAIR_DELAY: Duration = Duration::from_secs(1);
-/// After this many repairs in a row, the delay doubles with each, up to about a minute.
+/// After this many repairs in a row, the delay backs off.
 const QUICK_REPAIRS: u32 = 3;
-const REPAIR_DOUBLINGS_MAX: u32 = 6;
+const REPAIR_BACKOFF: Backoff = Backoff::new(REPAIR_DELAY, Duration::from_secs(64));
 
-/// The longest retry delay after watching this node has failed.
-const WATCH_RETRY: Duration = Duration::from_secs(10);
+/// The pauses after watching the catalog has failed.
+const WATCH_BACKOFF: Backoff = Backoff::from_millis(1_000, 10_000).gentle();
 
 /// How long to gather changes of an alias's target. If its checks change all the time, this means ten lookups a second.
 const FOLLOW_DELAY: Duration = Duration::from_millis(100);
@@ -178,19 +179,15 @@ impl Agent {
         // Only after the first comparison is it known what kind of servers there are. The sender is in `self`.
         let _ = self.inner.compared.subscribe().wait_for(|index| *index > 0).await;
         let mut last = None;
-        let mut wait_after = 0;
-        let mut pause = REPAIR_DELAY;
+        let mut follower = Follower::new(REPAIR_DELAY, WATCH_BACKOFF, self.inner.host.random.clone());
         loop {
-            let restored = self.inner.catalog.restored(wait_after).await.ok();
+            let restored = self.inner.catalog.restored(follower.seen().unwrap_or(0)).await.ok();
             if let Some(index) = restored
                 && last.replace(index).is_some_and(|last| last != index)
             {
                 self.act(|machine, _| machine.compare_soon(Extent::All));
             }
-            // After a failure the servers may be new ones, whose indices are lower.
-            wait_after = restored.unwrap_or(0);
-            pause = if restored.is_some() { REPAIR_DELAY } else { WATCH_RETRY.min(pause + REPAIR_DELAY) };
-            tokio::time::sleep(self.inner.host.random.jittered(pause)).await;
+            follower.advance(restored).await;
         }
     }
 
@@ -198,22 +195,21 @@ impl Agent {
     /// of them can hide a change by somebody else.
     pub(super) async fn watch_catalog(self) {
         let mut last = 0;
-        let mut retry = REPAIR_DELAY;
+        let mut backoff = WATCH_BACKOFF;
         loop {
             let Ok(index) = self.inner.catalog.changed(&self.inner.node_name, last).await else {
-                tokio::time::sleep(self.inner.host.random.jittered(retry)).await;
-                retry = WATCH_RETRY.min(retry + REPAIR_DELAY);
+                tokio::time::sleep(self.inner.host.random.jittered(backoff.fail())).await;
                 continue;
             };
             // A repair that doesn't hold, as with two ids that differ only in case, must not repeat every second.
-            let doublings = self.look(Machine::repairs).saturating_sub(QUICK_REPAIRS).min(REPAIR_DOUBLINGS_MAX);
-            tokio::time::sleep(REPAIR_DELAY * (1 << doublings)).await;
+            let slow_repairs = self.look(Machine::repairs).saturating_sub(QUICK_REPAIRS);
+            tokio::time::sleep(REPAIR_BACKOFF.after(slow_repairs)).await;
             // By now the entries may have been compared for a different reason.
             if *self.inner.compared.borrow() < index {
                 self.act(|machine, _| machine.compare_soon(Extent::Repair));
             }
             last = index;
-            retry = REPAIR_DELAY;
+            backoff.reset();
         }
     }
 }

@@ -5,18 +5,18 @@ use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
+use quorate_base::{Backoff, Follower};
 use quorate_protocol::{Ask, Caller, Consistency, Freshness, Query, Refusal, ServiceRoots, Wait, calls};
 use quorate_state::Index;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::certificates::requester::Requester;
 use crate::certificates::service_ca::{CREATION_WAIT, refused};
 
 /// How long to wait for a change before asking again.
 const WAIT: Duration = Duration::from_mins(10);
-/// The pause after a query that brought nothing new.
-const RETRY: Duration = Duration::from_secs(1);
+const BACKOFF: Backoff = Backoff::from_millis(1_000, 1_000);
 
 /// The roots of a datacenter, as a server reported them.
 #[derive(Debug)]
@@ -68,8 +68,10 @@ impl Roots {
         }
         let first = self.first(datacenter).await?;
         let start = || {
+            let host = &self.node.local.host;
+            let follower = Follower::new(Duration::ZERO, BACKOFF, host.random.clone()).starting_after(first.index);
             let (sender, followed) = watch::channel(Arc::new(first));
-            self.node.local.host.spawn(keep_current(Arc::downgrade(self), datacenter.into(), sender));
+            host.spawn(keep_current(Arc::downgrade(self), datacenter.into(), follower, sender));
             followed
         };
         Ok(self.followed().entry(datacenter.into()).or_insert_with(start).clone())
@@ -104,12 +106,16 @@ impl Roots {
     }
 }
 
-async fn keep_current(roots: Weak<Roots>, datacenter: Box<str>, copy: watch::Sender<Arc<KnownRoots>>) {
-    let mut seen = Some(copy.borrow().index);
+async fn keep_current(
+    roots: Weak<Roots>,
+    datacenter: Box<str>,
+    mut follower: Follower,
+    copy: watch::Sender<Arc<KnownRoots>>,
+) {
     while let Some(roots) = roots.upgrade() {
-        let answer = roots.ask(&datacenter, Consistency::Default, seen.map(|seen| Wait { seen, at_most: WAIT })).await;
-        // After an outage the cluster may be a rebuilt one, with smaller indices.
-        seen = answer.as_ref().ok().map(|known| known.index);
+        let wait = follower.seen().map(|seen| Wait { seen, at_most: WAIT });
+        let answer = roots.ask(&datacenter, Consistency::Default, wait).await;
+        let index = answer.as_ref().ok().map(|known| known.index.max(1));
         let old = copy.borrow().clone();
         old.set_lost(answer.is_err());
         match answer {
@@ -120,7 +126,8 @@ async fn keep_current(roots: Weak<Roots>, datacenter: Box<str>, copy: watch::Sen
                 roots.followed().remove(&datacenter);
                 return;
             }
-            _ => sleep(RETRY).await,
+            _ => {}
         }
+        follower.advance(index).await;
     }
 }
