@@ -44,13 +44,11 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
+use crate::backoff::Backoff;
 use crate::{ASK_TIMEOUT, Address, AskError, Reply, SendError, System};
 
 /// How long a request is repeated by default. A virtual actor whose member has died is back well before that.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// The pause between tries doubles from the first of these to the second.
-const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// How many senders are remembered by default. With small answers they take less than a megabyte.
 const SENDERS_MAX: usize = 10_000;
 
@@ -102,17 +100,17 @@ impl Sender {
 
         self.last.number += 1;
         let started = Instant::now();
-        let mut pause = PAUSE_MIN;
+        let mut backoff = Backoff::USUAL;
         let time_left = || self.patience.saturating_sub(started.elapsed());
         loop {
             let ask = target.ask(|reply| request(self.last, reply));
+            let pause = backoff.fail();
             match ask.timeout(self.try_timeout.min(time_left())).await {
                 Err(AskError::Undelivered(error @ (TooLarge | Undecodable | Unencodable))) => return Err(error.into()),
                 Err(_) if pause < time_left() => {}
                 outcome => return outcome,
             }
             sleep(pause).await;
-            pause = PAUSE_MAX.min(pause * 2);
         }
     }
 }

@@ -13,6 +13,7 @@ use std::time::Duration;
 use tokio::task;
 use tokio::time::{Instant, sleep};
 
+use crate::backoff::Backoff;
 use crate::cycles::{Cycle, Listing, locate};
 use crate::pid::Pid;
 use crate::recipient::Recipient;
@@ -20,9 +21,8 @@ use crate::reply::ASK_TIMEOUT;
 use crate::system::System;
 use crate::system::recent_cycles::Resolution;
 
-/// The pause before each search doubles from the first of these to the second. Nearly all waits end before the first.
-const PAUSE_MIN: Duration = Duration::from_millis(50);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// The pauses before the searches. Nearly all waits end within the first.
+const BACKOFF: Backoff = Backoff::from_millis(50, 1_000);
 
 /// How long a cycle may last in which the target is at its limit. The other waits in it get that time to resolve it.
 const STUCK_TIME: Duration = Duration::from_secs(2);
@@ -34,7 +34,7 @@ pub(crate) async fn resolve(recipient: Arc<dyn Recipient>) {
         // An actor that has been given room is listed as waiting until it runs.
         task::yield_now().await;
     } else {
-        sleep(PAUSE_MIN).await;
+        sleep(BACKOFF.min).await;
     }
     // On the heap, because few waits get this far.
     Box::pin(keep_searching(recipient, began)).await;
@@ -44,12 +44,12 @@ async fn keep_searching(recipient: Arc<dyn Recipient>, began: Instant) {
     let system = recipient.system().clone();
     let target = recipient.into_pid();
     let mut listing = Listing::new(&system, target.clone());
-    let mut pause = PAUSE_MIN;
+    let mut failures = 0_u32;
     let mut stuck_since = None;
     let mut is_logged = false;
     for search in 0..u64::MAX {
         listing.list_under(task::try_id());
-        pause = PAUSE_MAX.min(2 * pause);
+        failures = failures.saturating_add(1);
         let recent = system.0.recent_cycles.of_this_task();
         let is_known = recent.is_some() || stuck_since.is_some();
         let stuck_time = if recent == Some(Resolution::Dropped) { Duration::ZERO } else { STUCK_TIME };
@@ -61,12 +61,12 @@ async fn keep_searching(recipient: Arc<dyn Recipient>, began: Instant) {
         match (cycle, has_grown) {
             (Some(cycle), Some(true)) => {
                 note_stretch(&system, &cycle, &target);
-                (pause, stuck_since) = (PAUSE_MIN, None);
+                (failures, stuck_since) = (0, None);
             }
             (Some(cycle), Some(false)) if stuck_since.get_or_insert_with(Instant::now).elapsed() >= stuck_time => {
                 let Some(other) = stretch_other(&cycle).await else { return note_drop(&system, &cycle, &target) };
                 note_stretch(&system, &cycle, other);
-                pause = PAUSE_MIN;
+                failures = 0;
             }
             // A target that can't say may have room to grow, and an ask in the cycle may yet time out.
             (Some(_), _) => {}
@@ -79,7 +79,7 @@ async fn keep_searching(recipient: Arc<dyn Recipient>, began: Instant) {
         {
             tracing::warn!(suppressed, "an actor has waited {ASK_TIMEOUT:?} for room in the mailbox of {target}");
         }
-        sleep(pause).await;
+        sleep(BACKOFF.after(failures)).await;
     }
 }
 

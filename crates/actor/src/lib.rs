@@ -53,6 +53,7 @@ mod address;
 pub mod admin;
 mod ask;
 pub mod at_least_once;
+mod backoff;
 mod behavior;
 mod causes;
 mod cell;

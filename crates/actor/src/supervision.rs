@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::backoff::Backoff;
 use crate::failure::{Failure, caught};
 use crate::pid::Pid;
 
@@ -122,7 +123,7 @@ impl Strategy {
         }
         let Some((first, longest)) = self.backoff else { return Some(Duration::ZERO) };
         let in_a_row = restarts.last.filter(|(started, _)| now - *started < longest).map_or(0, |(_, count)| count);
-        let full = first.saturating_mul(2u32.saturating_pow(in_a_row)).min(longest);
+        let full = Backoff::new(first, longest).after(in_a_row);
         let delay = full - full / 4_096 * (random % 1_024) as u32;
         restarts.last = now.checked_add(delay).map(|started| (started, in_a_row.saturating_add(1)));
         Some(delay)

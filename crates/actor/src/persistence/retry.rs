@@ -11,12 +11,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::error::PersistenceError::{self, Conflict, Storage};
 use super::journal::{Change, Head, Journal};
+use crate::backoff::Backoff;
 use crate::observer::{Progress, note_in_task, observed_system};
 use crate::system::Throttle;
 
-/// The pause between two attempts doubles from the first of these to the second.
-const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// For a journal without a time-out of its own. Later attempts get longer, so that a slow write ends too.
 const ATTEMPT_TIME_MIN: Duration = Duration::from_secs(60);
 /// How often a write logs its failure, unless it is that of a virtual actor.
@@ -43,7 +41,7 @@ impl Write<'_> {
 
     async fn attempts(&self, time: Duration) -> Result<Head, PersistenceError> {
         let began = Instant::now();
-        let mut pause = PAUSE_MIN;
+        let mut backoff = Backoff::USUAL;
         let mut is_in_doubt = false;
         let mut limit = ATTEMPT_TIME_MIN;
         let own_log = Throttle::new(1, LOG_PERIOD);
@@ -58,6 +56,7 @@ impl Write<'_> {
                 }
                 Ok(outcome) => return outcome,
             };
+            let pause = backoff.fail();
             if began.elapsed() + pause > time {
                 return Err(Storage(problem));
             }
@@ -67,7 +66,8 @@ impl Write<'_> {
                 tracing::warn!(stream = self.stream, problem, suppressed, "can't write to the journal; trying again");
             }
             sleep(pause).await;
-            (pause, limit, is_in_doubt) = (PAUSE_MAX.min(2 * pause), limit.max(began.elapsed()), true);
+            limit = limit.max(began.elapsed());
+            is_in_doubt = true;
         }
     }
 

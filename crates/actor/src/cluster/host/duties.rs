@@ -11,6 +11,7 @@ use tracing::debug;
 use super::lapse::Lapse;
 use super::messages::{DIRECTORY, Directory, Handover, HandoverRequest};
 use super::{Host, Spawn};
+use crate::backoff::Backoff;
 use crate::cluster::membership::{Member, Membership, Standing, View};
 use crate::delivery::Delivery;
 use crate::lock;
@@ -24,9 +25,8 @@ use crate::system::Task;
 const HEAD_START_DIVISOR: u32 = 8;
 /// How long a request for a report may take before it is repeated.
 const REPORT_TIMEOUT: Duration = Duration::from_millis(500);
-/// The first pause before a request is repeated. The other member mostly needs just one read of the view.
-const RETRY_PAUSE_MIN: Duration = Duration::from_millis(5);
-const RETRY_PAUSE_MAX: Duration = Duration::from_millis(160);
+/// The pauses before a request is repeated. The other member mostly needs just one read of the view.
+const BACKOFF: Backoff = Backoff::from_millis(5, 160);
 /// How long notices are gathered before they are sent.
 const NOTICE_PAUSE: Duration = Duration::from_millis(10);
 /// How often busy actors are checked for hangs.
@@ -138,7 +138,7 @@ impl Host {
 
     async fn fetch_report(&self, mut request: HandoverRequest, node: String) {
         let directory = self.remote.urgent_address(&node, DIRECTORY);
-        let mut pause = RETRY_PAUSE_MIN;
+        let mut backoff = BACKOFF;
         loop {
             match directory.ask(|reply| Directory::Handover(request.clone(), reply)).timeout(REPORT_TIMEOUT).await {
                 Ok(Handover::Page(page)) => {
@@ -153,8 +153,7 @@ impl Host {
                 Ok(Handover::OtherView(_)) => {}
                 Err(error) => debug!(node, %error, "a member has not reported its virtual actors yet"),
             }
-            sleep(pause).await;
-            pause = RETRY_PAUSE_MAX.min(pause * 2);
+            sleep(backoff.fail()).await;
         }
     }
 
@@ -180,7 +179,7 @@ impl Host {
         loop {
             self.is_behind.notified().await;
             membership.refresh();
-            sleep(RETRY_PAUSE_MIN).await;
+            sleep(BACKOFF.min).await;
         }
     }
 

@@ -4,18 +4,14 @@
 
 use std::future::poll_fn;
 use std::pin::pin;
-use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
+use crate::backoff::Backoff;
 use crate::cluster::Cluster;
 use crate::observer::{JournalCall, Progress, note_in_task};
 use crate::stall::OUTAGE_TIME_MAX;
 use crate::{Address, AskError, Reply, SendError};
-
-/// The pause between two attempts doubles from the first of these to the second.
-const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// Anybody but a virtual actor asks once.
 pub(super) async fn ask<M: Send + 'static, T>(
@@ -25,12 +21,13 @@ pub(super) async fn ask<M: Send + 'static, T>(
 ) -> Result<T, AskError> {
     let Some(_call) = JournalCall::begin() else { return shard.ask(request).await };
     let deadline = Instant::now() + OUTAGE_TIME_MAX;
-    let mut pause = PAUSE_MIN;
+    let mut backoff = Backoff::USUAL;
     loop {
         let error = match shard.ask(&mut request).timeout(deadline - Instant::now()).await {
             Ok(answer) => return Ok(answer),
             Err(error) => error,
         };
+        let pause = backoff.fail();
         let is_hosted = cluster.0.host.home(&shard.pid().name()).is_some() && !cluster.system().is_shutting_down();
         if !is_hosted || !is_transient(error) || Instant::now() + pause >= deadline {
             return Err(error);
@@ -44,7 +41,6 @@ pub(super) async fn ask<M: Send + 'static, T>(
             pausing.as_mut().poll(task)
         })
         .await;
-        pause = PAUSE_MAX.min(2 * pause);
     }
 }
 

@@ -16,6 +16,7 @@ use super::firing::fire;
 use super::succession::{FIRST_REPORT_WITHIN, NEXT_REPORT_WITHIN, Report, keep_reporting};
 use super::table::{Change, Entry, Event, Key, Table};
 use super::{KIND, Reminders};
+use crate::backoff::Backoff;
 use crate::cluster::host::LeaveGuard;
 use crate::cluster::{Activation, Cluster};
 use crate::persistence::{PersistenceError, Persistent};
@@ -28,9 +29,8 @@ const UNDER_WAY_MAX: usize = 64;
 /// After this time a reminder no longer counts for that limit, so that slow actors don't hold up the others.
 const COUNTED_FOR: Duration = Duration::from_secs(5);
 
-/// The pause after a reminder's first failure. It doubles with each further one, up to [`RETRY_PAUSE_MAX`].
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
-const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
+/// The pauses after a reminder's failures.
+const BACKOFF: Backoff = Backoff::from_millis(500, 60_000);
 
 /// A shard with reminders reads the clock at least this often, because the clock may have been set.
 const SLEEP_MAX: Duration = Duration::from_secs(1);
@@ -273,7 +273,7 @@ impl Shard {
         let Err(error) = outcome else { return Ok(self.complete(key).await?) };
         self.under_way.remove(&version);
         let failures = self.retries.get(&key).map_or(0, |(failures, _)| *failures);
-        let pause = RETRY_PAUSE.saturating_mul(2u32.saturating_pow(failures)).min(RETRY_PAUSE_MAX);
+        let pause = BACKOFF.after(failures);
         if let Some(suppressed) = self.failure_log.admit() {
             let Key { kind, identity, name } = &key;
             let hint = match error {

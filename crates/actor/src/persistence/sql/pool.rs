@@ -4,7 +4,6 @@
 //! closes its connection.
 
 use std::sync::Mutex;
-use std::time::Duration;
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep, timeout};
@@ -12,14 +11,13 @@ use tokio::time::{Instant, sleep, timeout};
 use super::driver::{Connection, Dialect, Driver, Parameter, Pending, Row, SqlError, in_time};
 use super::durability::Durability;
 use super::settings::Limits;
+use crate::backoff::Backoff;
 use crate::lock;
 use crate::persistence::PersistenceError;
 
-/// Short, because the first failure is usually just a connection that the server has closed.
-const PAUSE_MIN: Duration = Duration::from_millis(10);
-
-/// How late a call may notice that the server is back.
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+/// The first failure is usually just a connection that the server has closed. The longest pause is how late a call may
+/// notice that the server is back.
+const BACKOFF: Backoff = Backoff::from_millis(10, 500);
 
 pub(super) struct Pool {
     driver: Box<dyn Driver>,
@@ -51,7 +49,7 @@ impl Pool {
     }
 
     pub(super) fn retries(&self) -> Retries {
-        Retries { deadline: Instant::now() + self.limits.call, pause: PAUSE_MIN }
+        Retries { deadline: Instant::now() + self.limits.call, backoff: BACKOFF }
     }
 
     async fn statement<T>(&self, step: Pending<'_, T>) -> Result<T, SqlError> {
@@ -117,18 +115,18 @@ impl<'p> Session<'p> {
 /// The attempts of one call.
 pub(super) struct Retries {
     deadline: Instant,
-    pause: Duration,
+    backoff: Backoff,
 }
 
 impl Retries {
     /// Waits for the next attempt, or gives up.
     pub(super) async fn back_off(&mut self, error: SqlError) -> Result<(), PersistenceError> {
-        if error.is_permanent || Instant::now() + self.pause >= self.deadline {
+        let pause = self.backoff.fail();
+        if error.is_permanent || Instant::now() + pause >= self.deadline {
             return Err(PersistenceError::Storage(error.message));
         }
         tracing::debug!(error = error.message, "a call to the journal's database failed; trying again");
-        sleep(self.pause).await;
-        self.pause = PAUSE_MAX.min(2 * self.pause);
+        sleep(pause).await;
         Ok(())
     }
 }
