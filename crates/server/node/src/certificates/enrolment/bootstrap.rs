@@ -18,7 +18,7 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::joining::{POLL_INTERVAL, lead_if_open};
-use super::{Enrolment, EnrolmentError, Entry, Failure, Init, Joiner, Membership, PAUSE_MIN, Renewal};
+use super::{BACKOFF, Enrolment, EnrolmentError, Entry, Failure, Init, Joiner, Membership, Renewal};
 use crate::certificates::agent_ca::rotation;
 use crate::certificates::identities::Identities;
 use crate::certificates::requester::Requester;
@@ -72,7 +72,7 @@ impl Enrolment {
             join_token: invitation.secret.clone(),
             management_token: secret.management_token(),
         }));
-        let mut pause = PAUSE_MIN;
+        let mut backoff = BACKOFF;
         loop {
             for address in self.each_server(servers).await {
                 let asking = async {
@@ -86,7 +86,7 @@ impl Enrolment {
                     Err(problem) => warn!(%problem, "the primary has not admitted this datacenter yet"),
                 }
             }
-            self.pause(&mut pause).await;
+            self.pause(&mut backoff).await;
         }
     }
 
@@ -123,7 +123,7 @@ impl Enrolment {
 
     /// Fails only with a denial.
     async fn commit_bootstrap(&self, node: &Requester, bootstrap: ClusterBootstrap) -> Result<(), Refusal> {
-        let mut pause = PAUSE_MIN;
+        let mut backoff = BACKOFF;
         loop {
             if self.in_use.is_some() {
                 lead_if_open(node).await;
@@ -134,7 +134,7 @@ impl Enrolment {
                 }
                 decided => return decided,
             }
-            self.pause(&mut pause).await;
+            self.pause(&mut backoff).await;
         }
     }
 

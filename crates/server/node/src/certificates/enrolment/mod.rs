@@ -23,7 +23,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_base::Host;
+use quorate_base::{Backoff, Host};
 use quorate_ca::agents;
 use quorate_peer::{DialError, OwnCertificate, Tls, TlsError};
 use quorate_protocol::codec::Malformed;
@@ -44,10 +44,9 @@ use crate::certificates::identities::Identities;
 use crate::certificates::requester::Requester;
 use crate::membership::pool::Discovery;
 
-/// The first pause between two attempts. Agents often start together with their servers.
-const PAUSE_MIN: Duration = Duration::from_millis(250);
-/// The longest pause. It is also the most often that an agent renews a certificate which a server keeps refusing.
-const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// Agents often start together with their servers, so the first pause is short. The longest is also the most often that
+/// an agent renews a certificate which a server keeps refusing.
+const BACKOFF: Backoff = Backoff::from_millis(250, 30_000).gentle();
 /// A certificate is renewed at a random time in this part of its life, in percent.
 const RENEWAL: std::ops::Range<u64> = 50..70;
 /// A new certificate is kept for at least this fraction of its life, even if this machine's clock is far ahead.
@@ -170,7 +169,7 @@ impl Enrolment {
     /// Asks until the servers issue a certificate, or deny it for good.
     async fn obtain_first(&self, agent: &Caller) -> Result<Renewal, Failure> {
         info!("asking the servers for a certificate");
-        let mut pause = PAUSE_MIN;
+        let mut backoff = BACKOFF;
         loop {
             match self.obtain(async |applicant| self.enrol(applicant, agent, &self.addresses(Vec::new())).await).await {
                 Ok((renewal, _)) => return Ok(renewal),
@@ -179,7 +178,7 @@ impl Enrolment {
                 }
                 Err(denied) => return Err(denied),
             }
-            self.pause(&mut pause).await;
+            self.pause(&mut backoff).await;
         }
     }
 
@@ -201,7 +200,7 @@ impl Enrolment {
 
     async fn keep_renewing(&self, identities: &Identities, mut due: Renewal, renewed: impl Fn(&Grant)) {
         let node = &identities.node;
-        let mut pause = PAUSE_MIN;
+        let mut backoff = BACKOFF;
         loop {
             self.use_keys(node).await;
             self.remember_server_tokens(node).await;
@@ -229,8 +228,8 @@ impl Enrolment {
                     renewed(&grant);
                     self.use_keys(node).await;
                     // A server that refused the last one right away may refuse this one too.
-                    if !is_refused || since.elapsed() > PAUSE_MAX {
-                        pause = PAUSE_MIN;
+                    if !is_refused || since.elapsed() > BACKOFF.max() {
+                        backoff.reset();
                     }
                 }
                 Err(problem) => {
@@ -242,7 +241,7 @@ impl Enrolment {
                     due = Renewal(0);
                 }
             }
-            self.pause(&mut pause).await;
+            self.pause(&mut backoff).await;
         }
     }
 
@@ -284,7 +283,7 @@ impl Enrolment {
             Err(problem) if is_first => return Err(problem),
             Err(problem) => {
                 warn!(%problem, "the new certificate is in use, but can't be saved; this will be retried");
-                return Ok((Renewal(due_ms.min(now_ms + PAUSE_MAX.as_millis() as u64)), grant));
+                return Ok((Renewal(due_ms.min(now_ms + BACKOFF.max().as_millis() as u64)), grant));
             }
         }
         let is_admitted = self.joiner().is_none_or(|joiner| joiner.membership().is_admitted());
@@ -347,11 +346,8 @@ impl Enrolment {
         }
     }
 
-    /// Waits between half of the pause and all of it, and makes the next one longer.
-    async fn pause(&self, pause: &mut Duration) {
-        let half = *pause / 2;
-        sleep(half + Duration::from_millis(self.host.random.below(half.as_millis() as u64))).await;
-        *pause = PAUSE_MAX.min(*pause + half);
+    async fn pause(&self, backoff: &mut Backoff) {
+        sleep(self.host.random.jittered(backoff.fail())).await;
     }
 }
 
