@@ -74,7 +74,7 @@ async fn run(peer: &Arc<ConsulPeer>, scope: Scope, name: &str, arguments: &Value
     };
     let admitted = admit(peer, scope, name, arguments).await.inspect_err(count);
     let (method, context) = admitted.map_err(|refusal| CallFailure(refusal::text(&refusal)))?;
-    let outcome = (method.handler)(&context, arguments).await.inspect_err(count);
+    let outcome = async { (method.handler)(&context, arguments)?.await }.await.inspect_err(count);
     let text = if context.may_have_written() { refusal::text_after_write } else { refusal::text };
     outcome.and_then(|output| charged(peer, output)).map_err(|refusal| CallFailure(text(&refusal)))
 }
@@ -98,7 +98,7 @@ async fn admit(
         return Err(Refusal::Rejected(format!("rpc: can't find method {name}")));
     };
     method.check(arguments)?;
-    Ok((method, context.with_options(arguments)))
+    Ok((method, context.with_options(arguments)?))
 }
 
 fn charged(peer: &ConsulPeer, output: Output) -> Result<(Output, Option<Charge>), Refusal> {

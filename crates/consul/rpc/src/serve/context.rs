@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_consul_interop::callers;
 use quorate_node::extension::Internals;
@@ -15,6 +14,7 @@ use quorate_protocol::{
 };
 use quorate_state::{Operation, Response};
 
+use super::arguments::{Argument as _, arguments};
 use super::peer::{ConsulPeer, PortSettings};
 use super::refusal;
 use crate::fields::{Encode, Fields};
@@ -83,8 +83,28 @@ struct Options {
     caller: Caller,
     consistency: Consistency,
     wait: Option<Wait>,
-    /// The datacenter and the name of the node to sort by.
-    source: [Box<str>; 2],
+    source: Source,
+}
+
+arguments! {
+    /// The fields that the arguments of every method may have.
+    pub(super) open struct Envelope {
+        datacenter: Box<str> = "Datacenter",
+        token: String = "Token",
+        is_consistent: bool = "RequireConsistent",
+        allows_stale: bool = "AllowStale",
+        seen: u64 = "MinQueryIndex",
+        wait_ns: u64 = "MaxQueryTime",
+        source: Source = "Source",
+    }
+
+    /// The node from which distances are measured.
+    #[derive(Clone, Default)]
+    pub(crate) open struct Source {
+        datacenter: Box<str> = "Datacenter",
+        node: Box<str> = "Node",
+        ip: Box<str> = "Ip",
+    }
 }
 
 /// Making one.
@@ -100,21 +120,16 @@ impl Context {
     }
 
     /// A copy of this context that takes its datacenter, token and query options from the arguments.
-    pub(crate) fn with_options(&self, arguments: &Value<'_>) -> Self {
-        let consistency = match ["RequireConsistent", "AllowStale"].map(|name| field(arguments, name).is_true()) {
-            [true, _] => Consistency::Consistent,
-            [false, true] => Consistency::STALE,
-            [false, false] => Consistency::Default,
+    pub(crate) fn with_options(&self, arguments: &Value<'_>) -> Result<Self, Refusal> {
+        let Envelope { datacenter, token, is_consistent, allows_stale, seen, wait_ns, source } =
+            Envelope::parse(arguments, "")?;
+        let consistency = match (is_consistent, allows_stale) {
+            (true, _) => Consistency::Consistent,
+            (false, true) => Consistency::STALE,
+            (false, false) => Consistency::Default,
         };
-        let seen = field(arguments, "MinQueryIndex").unsigned();
-        let asked_for = Duration::from_nanos(field(arguments, "MaxQueryTime").unsigned());
-        self.with(Options {
-            datacenter: field(arguments, "Datacenter").text().into(),
-            caller: Caller::with_token(&field(arguments, "Token").text()),
-            consistency,
-            wait: (seen > 0).then(|| Wait { seen, at_most: self.longest_wait(asked_for) }),
-            source: ["Datacenter", "Node"].map(|name| field(field(arguments, "Source"), name).text().into()),
-        })
+        let wait = (seen > 0).then(|| Wait { seen, at_most: self.longest_wait(Duration::from_nanos(wait_ns)) });
+        Ok(self.with(Options { datacenter, caller: Caller::with_token(&token), consistency, wait, source }))
     }
 
     pub(crate) fn by(&self, caller: Caller) -> Self {
@@ -196,7 +211,7 @@ impl Context {
 
     /// The node to sort by. Coordinates of different datacenters can't be compared.
     pub(crate) fn near(&self) -> Option<Box<str>> {
-        let [datacenter, node] = &self.options.source;
+        let Source { datacenter, node, .. } = &self.options.source;
         (!node.is_empty() && **datacenter == *self.datacenter()).then(|| node.clone())
     }
 

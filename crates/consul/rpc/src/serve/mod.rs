@@ -8,7 +8,8 @@
 //! data  access  replica         the methods: arguments to requests, and replies to results
 //! entries                       nodes, services and checks as agents get them
 //! secondary                     which calls are a secondary datacenter's replication
-//! method  context  refusal      what a method is, what it gets, and the words of its errors
+//! method  arguments  context    what a method is, and what it gets
+//! refusal                       the words of its errors
 //! peer                          who is calling, and what it may hold
 //! ```
 //!
@@ -19,6 +20,7 @@
 //! - An error makes Consul repeat a call only if the call has changed nothing.
 
 mod access;
+mod arguments;
 mod calls;
 mod connection;
 mod context;

@@ -12,8 +12,8 @@ use quorate_protocol::{Access, Archive, Consistency, Refusal, Resource, RestoreE
 use tokio::io::AsyncReadExt as _;
 use tokio::time::timeout;
 
+use super::arguments::only_fields;
 use super::context::{Context, query_meta};
-use super::method::only_fields;
 use super::peer::ConsulPeer;
 use super::{plain, refusal};
 use crate::dial::{read_value, send};
@@ -58,7 +58,7 @@ async fn carry_out(
     stream: &mut Box<dyn Stream>,
     start: Vec<u8>,
 ) -> Result<Option<Archive>, Refusal> {
-    let context = Context::admit(peer).await?.with_options(request);
+    let context = Context::admit(peer).await?.with_options(request)?;
     let Value::Map(_) = request else { return Err(Refusal::Rejected("the request must be a struct".to_owned())) };
     only_fields(request, &["Datacenter", "Token", "AllowStale", "Op"])?;
     let mut charge = peer.enter_call()?;

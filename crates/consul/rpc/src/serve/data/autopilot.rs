@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_archive::structs::{Wire as _, field, time_bytes};
-use quorate_base::msgpack::Value;
+use quorate_archive::structs::{Wire as _, time_bytes};
 use quorate_protocol::{ClusterHealth, Query, Refusal, ServerHealth, calls, done};
 use quorate_state::{Autopilot, Operation, Response};
 
@@ -17,22 +16,21 @@ const ALIVE: u8 = 1;
 const FAILED: u8 = 4;
 const NS_PER_MS: i64 = 1_000_000;
 
-pub(super) async fn configuration(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn configuration(context: &Context) -> Outcome {
     let answered = context.without_wait().ask(Query::Autopilot).await?;
     let autopilot = answered.content().autopilot()?.clone().unwrap_or_default();
     Ok(Output::of(autopilot.write()))
 }
 
-pub(super) async fn configure(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let wanted = Autopilot::read(field(arguments, "Config"));
-    let index = field(arguments, "CAS").is_true().then_some(wanted.stamp.modified);
+pub(super) async fn configure(context: &Context, wanted: Autopilot, is_cas: bool) -> Outcome {
+    let index = is_cas.then_some(wanted.stamp.modified);
     match context.propose(Operation::SetAutopilot(wanted, index)).await? {
         Response::Flag(held) => Ok(Output::of(held)),
         other => done(other).map(|()| Output::of(true)),
     }
 }
 
-pub(super) async fn health(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn health(context: &Context) -> Outcome {
     let servers = context.send(calls::servers()).await?;
     let flat = |server: &ServerHealth| {
         identity(context, server)
@@ -45,7 +43,7 @@ pub(super) async fn health(context: &Context, _: &Value<'_>) -> Outcome {
     Ok(overall(&servers).with("Servers", list(&servers, flat)).into())
 }
 
-pub(super) async fn state(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn state(context: &Context) -> Outcome {
     let servers = context.send(calls::servers()).await?;
     let mut all = Vec::from_iter(&servers);
     let mut by_id = BTreeMap::new();

@@ -1,25 +1,25 @@
 //! Network coordinates.
 
-use quorate_archive::structs::{Wire, field, read_coordinate};
+use quorate_archive::structs::{Wire, read_coordinate};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Consistency, Query, Refusal, calls};
 use quorate_state::NodeCoordinate;
 
-use super::arguments::refuse_many;
 use super::raft;
 use super::results::{self, list};
 use crate::fields::Fields;
+use crate::serve::arguments::refuse_many;
 use crate::serve::context::{Context, Outcome, Output};
 
 /// The longest names of a node and its segment together. Reports wait in memory after their calls have ended.
 const NAMES_BYTES_MAX: usize = 1_024;
 
-pub(super) async fn all(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn all(context: &Context) -> Outcome {
     results::ask(context, Query::Coordinates(None)).await
 }
 
-pub(super) async fn of_node(context: &Context, arguments: &Value<'_>) -> Outcome {
-    results::ask(context, Query::NodeCoordinate { node: field(arguments, "Node").text().into(), segment: None }).await
+pub(super) async fn of_node(context: &Context, node: Box<str>) -> Outcome {
+    results::ask(context, Query::NodeCoordinate { node, segment: None }).await
 }
 
 /// The report is written with the next batch.
@@ -34,7 +34,7 @@ pub(super) async fn update(context: &Context, arguments: &Value<'_>) -> Outcome 
 }
 
 /// The coordinates of the servers of all datacenters.
-pub(super) async fn of_servers(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn of_servers(context: &Context) -> Outcome {
     let all = match context.send(calls::wan_coordinates()).await {
         Err(Refusal::NoPath) => [(context.datacenter().to_owned(), of_own_servers(context).await?)].into(),
         all => all?,

@@ -3,45 +3,45 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use quorate_archive::structs::field;
-use quorate_base::msgpack::Value;
 use quorate_protocol::{
     Answer, Answered, ConfigQuery, FilterText, Indexed, Query, Refusal, Summary, SummaryQuery, Tally, instances_on,
 };
 use quorate_state::{INGRESS_GATEWAY, TERMINATING_GATEWAY};
 use serde_json::Value as Json;
 
-use super::arguments::{filter, names_peer};
 use super::results::{self, list};
 use crate::fields::Fields;
 use crate::serve::context::{Context, Outcome};
 
-pub(super) async fn nodes(context: &Context, arguments: &Value<'_>) -> Outcome {
-    results::ask(context, Query::Summary(SummaryQuery::Nodes(filter(arguments)))).await
+pub(super) async fn nodes(context: &Context, filter: FilterText) -> Outcome {
+    results::ask(context, Query::Summary(SummaryQuery::Nodes(filter))).await
 }
 
-pub(super) async fn node(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let query = match names_peer(arguments) {
-        true => Query::nothing(FilterText::default()),
-        false => Query::Summary(SummaryQuery::Node(field(arguments, "Node").text().into())),
-    };
+pub(super) async fn node(context: &Context, node: Box<str>, peer: &[u8]) -> Outcome {
+    // There are no peered clusters, so their lists are empty.
+    let query =
+        if peer.is_empty() { Query::Summary(SummaryQuery::Node(node)) } else { Query::nothing(FilterText::default()) };
     results::ask(context, query).await
 }
 
 /// The instances of all services, or of all of one kind.
-pub(super) async fn instances(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let filter = filter(arguments);
+pub(super) async fn instances(
+    context: &Context,
+    kind: String,
+    has_kind: bool,
+    peer: &[u8],
+    filter: FilterText,
+) -> Outcome {
     let datacenter = context.datacenter().to_owned();
-    if names_peer(arguments) {
+    if !peer.is_empty() {
         return results::ask(context, Query::nothing(filter)).await;
     }
-    let kind = field(arguments, "UseServiceKind").is_true().then(|| field(arguments, "ServiceKind").text());
     let Answered { answer: all, freshness, .. } =
         context.ask(Query::Summary(SummaryQuery::Nodes(FilterText::default()))).await?;
     let select = move || {
         let Answer::Summary(Summary::Nodes(nodes)) = &all.answer else { return Err(Refusal::wrong_reply()) };
         let mut instances = instances_on(nodes, &filter, &datacenter)?;
-        instances.retain(|it| kind.as_ref().is_none_or(|kind| it.service.kind == *kind));
+        instances.retain(|it| !has_kind || it.service.kind == kind);
         Ok(Indexed::new(all.index, Answer::Health(instances)).filtered(all.is_filtered))
     };
     let selected = context.node().workers().run(select).await??.counted(context.node().workers().account());
@@ -64,7 +64,7 @@ async fn links_of_gateways(context: &Context, instances: &Answer) -> Result<Vec<
     Ok(links)
 }
 
-pub(super) async fn overview(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn overview(context: &Context) -> Outcome {
     let answered = context.without_wait().ask(Query::Summary(SummaryQuery::Overview)).await?;
     let result = |answer: &Answer| {
         let Answer::Summary(Summary::Overview(overview)) = answer else { return Err(Refusal::wrong_reply()) };

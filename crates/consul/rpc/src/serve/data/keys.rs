@@ -1,19 +1,25 @@
 //! Keys and their locks.
 
-use quorate_archive::structs::field;
-use quorate_base::msgpack::Value;
 use quorate_protocol::{Answer, InvalidStep, Query, Refusal, unexpected, validate};
 use quorate_state::{Key, KeyOperation, KeyValue, Operation, Refusal as StateRefusal, Response, ValueShown};
 
 use super::results::{self, list};
 use crate::fields::Fields;
+use crate::serve::arguments::arguments;
 use crate::serve::context::{Context, Outcome, Output};
-use crate::serve::method::only_fields;
 
-pub(super) const ENTRY_FIELDS: &[&str] = &["Key", "Value", "Flags", "Session", "ModifyIndex"];
+arguments! {
+    /// What an operation is about. Each verb takes what it needs.
+    pub(super) closed struct Entry<'a> {
+        key: &'a [u8] = "Key",
+        value: &'a [u8] = "Value",
+        flags: u64 = "Flags",
+        session: String = "Session",
+        index: u64 = "ModifyIndex",
+    }
+}
 
-pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let key = Key::from(field(arguments, "Key").bytes());
+pub(super) async fn get(context: &Context, key: Key) -> Outcome {
     let answered = context.ask(Query::Key(key.clone())).await?;
     let result = move |answer: &Answer| {
         let entry = answer.key()?;
@@ -22,20 +28,15 @@ pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
     context.encode(answered, result).await
 }
 
-pub(super) async fn under(context: &Context, arguments: &Value<'_>) -> Outcome {
-    results::ask(context, Query::Keys(field(arguments, "Key").bytes().into())).await
+pub(super) async fn under(context: &Context, prefix: Key) -> Outcome {
+    results::ask(context, Query::Keys(prefix)).await
 }
 
-pub(super) async fn names(context: &Context, arguments: &Value<'_>) -> Outcome {
-    // That is Consul's spelling.
-    let [prefix, separator] = ["Prefix", "Seperator"].map(|name| field(arguments, name).bytes());
-    results::ask(context, Query::KeyNames { prefix: prefix.into(), separator: separator.into() }).await
+pub(super) async fn names(context: &Context, prefix: Key, separator: &[u8]) -> Outcome {
+    results::ask(context, Query::KeyNames { prefix, separator: separator.into() }).await
 }
 
-pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let verb = field(arguments, "Op").text();
-    let entry = field(arguments, "DirEnt");
-    only_fields(entry, ENTRY_FIELDS)?;
+pub(super) async fn apply(context: &Context, verb: String, entry: Entry<'_>) -> Outcome {
     let operation = operation(&verb, entry).ok().filter(|operation| operation.verb.writes());
     let operation = operation.ok_or_else(|| Refusal::Rejected(format!("Invalid KVS operation '{verb}'")))?;
     match context.propose(Operation::Key(operation)).await? {
@@ -49,10 +50,10 @@ pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
 }
 
 /// An operation as Consul sends it, alone or in a transaction.
-pub(super) fn operation(verb: &str, entry: &Value<'_>) -> Result<KeyOperation, InvalidStep> {
-    let key = field(entry, "Key").bytes();
-    let value = KeyValue { value: field(entry, "Value").bytes().into(), flags: field(entry, "Flags").unsigned() };
-    let index = field(entry, "ModifyIndex").unsigned();
-    let session = field(entry, "Session").text();
+pub(super) fn operation(
+    verb: &str,
+    Entry { key, value, flags, session, index }: Entry<'_>,
+) -> Result<KeyOperation, InvalidStep> {
+    let value = KeyValue { value: value.into(), flags };
     Ok(KeyOperation { key: key.into(), verb: validate::key_verb(verb, key, value, index, &session)? })
 }

@@ -1,6 +1,5 @@
 //! The methods for keys, sessions, the catalog, prepared queries, the gossip pools and the servers themselves.
 
-mod arguments;
 mod autopilot;
 mod catalog;
 mod coordinates;
@@ -15,45 +14,44 @@ mod results;
 mod sessions;
 mod txn;
 
+use quorate_archive::structs::Struct as _;
+use quorate_state::{Node, NodeCoordinate};
+
+use self::catalog::Lookup;
+use self::pool::Keyring;
+use self::prepared::Execution;
+use self::registration::Entries;
 use crate::serve::method::{Method, methods};
 
 pub(super) const METHODS: &[Method] = methods! {
     "Catalog.Deregister" ["Node", "ServiceID", "CheckID"] => registration::deregister,
     "Catalog.ListDatacenters" [] => catalog::datacenters,
-    "Catalog.ListNodes" ["NodeMetaFilters"] => catalog::nodes,
-    "Catalog.ListServices" ["NodeMetaFilters"] => catalog::services,
-    "Catalog.NodeServiceList" ["Node", "MergeCentralConfig"] => catalog::node_service_list,
-    "Catalog.NodeServices" ["Node"] => catalog::node_services,
-    "Catalog.Register" [
-        "ID", "Node", "Address", "TaggedAddresses", "NodeMeta", "Service", "Check", "Checks", "SkipNodeUpdate",
-        "PeerName", "CreateIndex", "ModifyIndex"
-    ] => registration::register,
-    "Catalog.ServiceList" [] => catalog::service_names,
-    "Catalog.ServiceNodes" [
-        "ServiceName", "ServiceAddress", "TagFilter", "ServiceTag", "ServiceTags", "NodeMetaFilters", "Connect",
-        "MergeCentralConfig"
-    ] => catalog::instances,
+    "Catalog.ListNodes" ["NodeMetaFilters", "Filter"] => catalog::nodes,
+    "Catalog.ListServices" ["NodeMetaFilters", "Filter"] => catalog::services,
+    "Catalog.NodeServiceList" ["Node", "Filter", "MergeCentralConfig"] => catalog::node_service_list,
+    "Catalog.NodeServices" ["Node", "Filter"] => catalog::node_services,
+    "Catalog.Register" [Node, Entries] => registration::register,
+    "Catalog.ServiceList" ["Filter"] => catalog::service_names,
+    "Catalog.ServiceNodes" [Lookup, "ServiceAddress"] => catalog::instances,
     "Coordinate.ListDatacenters" [] => coordinates::of_servers,
     "Coordinate.ListNodes" [] => coordinates::all,
     "Coordinate.Node" ["Node"] => coordinates::of_node,
-    "Coordinate.Update" ["Node", "Segment", "Coord"] => coordinates::update,
-    "Health.ChecksInState" ["State", "NodeMetaFilters"] => health::checks_in,
-    "Health.NodeChecks" ["Node"] => health::node_checks,
-    "Health.ServiceChecks" ["ServiceName", "NodeMetaFilters"] => health::service_checks,
-    "Health.ServiceNodes" [
-        "ServiceName", "ServiceKind", "TagFilter", "ServiceTag", "ServiceTags", "NodeMetaFilters", "Connect", "Ingress",
-        "PeerName", "MergeCentralConfig"
-    ] => health::instances,
+    "Coordinate.Update" [whole] and [NodeCoordinate] => coordinates::update,
+    "Health.ChecksInState" ["State", "NodeMetaFilters", "Filter"] => health::checks_in,
+    "Health.NodeChecks" ["Node", "Filter"] => health::node_checks,
+    "Health.ServiceChecks" ["ServiceName", "NodeMetaFilters", "Filter"] => health::service_checks,
+    "Health.ServiceNodes" [Lookup, "Ingress", "PeerName"] and ["ServiceKind"] => health::instances,
     "Internal.CatalogOverview" [] => dumps::overview,
     "Internal.EventFire" ["Name", "Payload"] => pool::fire,
-    "Internal.KeyringOperation" ["Operation", "Key", "RelayFactor", "Forwarded", "LocalOnly"] => pool::keyring,
-    "Internal.NodeDump" [] => dumps::nodes,
+    "Internal.KeyringOperation" [Keyring] => pool::keyring,
+    "Internal.NodeDump" ["Filter"] => dumps::nodes,
     "Internal.NodeInfo" ["Node", "PeerName"] => dumps::node,
-    "Internal.ServiceDump" ["ServiceKind", "UseServiceKind", "PeerName"] => dumps::instances,
+    "Internal.ServiceDump" ["ServiceKind", "UseServiceKind", "PeerName", "Filter"] => dumps::instances,
     "Internal.ServiceGateways" ["ServiceName", "ServiceKind"] => health::gateways,
     "KVS.Apply" ["Op", "DirEnt"] => keys::apply,
     "KVS.Get" ["Key"] => keys::get,
     "KVS.List" ["Key"] => keys::under,
+    // That is Consul's spelling.
     "KVS.ListKeys" ["Prefix", "Seperator"] => keys::names,
     "Operator.AutopilotGetConfiguration" [] => autopilot::configuration,
     "Operator.AutopilotSetConfiguration" ["Config", "CAS"] => autopilot::configure,
@@ -63,9 +61,9 @@ pub(super) const METHODS: &[Method] = methods! {
     "Operator.RaftRemovePeerByID" ["ID"] => raft::remove_by_id,
     "Operator.ServerHealth" [] => autopilot::health,
     "PreparedQuery.Apply" ["Op", "Query"] => prepared::apply,
-    "PreparedQuery.Execute" ["QueryIDOrName", "Limit", "Connect", "Agent"] => prepared::execute,
-    "PreparedQuery.ExecuteRemote" ["Query", "Limit", "Connect"] => prepared::execute_remote,
-    "PreparedQuery.Explain" ["QueryIDOrName", "Limit", "Agent"] => prepared::explain,
+    "PreparedQuery.Execute" [Execution] => prepared::execute,
+    "PreparedQuery.ExecuteRemote" ["Query", Execution] => prepared::execute_remote,
+    "PreparedQuery.Explain" ["QueryIDOrName"] and ["Limit", "Agent"] => prepared::explain,
     "PreparedQuery.Get" ["QueryID"] => prepared::get,
     "PreparedQuery.List" [] => prepared::all,
     "Session.Apply" ["Op", "Session"] => sessions::apply,

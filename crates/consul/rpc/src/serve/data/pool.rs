@@ -1,33 +1,40 @@
 //! What a server does in the gossip pools on an agent's behalf: it fires user events, and changes or lists the keys.
 
 use futures_util::future::join_all;
-use quorate_archive::structs::field;
-use quorate_base::msgpack::Value;
 use quorate_protocol::events::from_payload;
 use quorate_protocol::{KeyReport, KeyRequest, Refusal, calls};
-use quorate_state::quote;
+use quorate_state::{Secret, quote};
 
-use super::arguments::refuse_many;
 use super::catalog::datacenter_names;
 use crate::fields::Fields;
 use crate::request::check_nested;
+use crate::serve::arguments::{arguments, refuse_many};
 use crate::serve::context::{Context, Outcome, Output};
 
 /// The most other members that may relay each response; the limit of Consul's agents.
 const RELAY_FACTOR_MAX: usize = 5;
 
+arguments! {
+    pub(super) open struct Keyring<'a> {
+        operation: &'a [u8] = "Operation",
+        key: Secret = "Key",
+        relay_factor: u64 = "RelayFactor",
+        is_forwarded: bool = "Forwarded",
+        is_local_only: bool = "LocalOnly",
+    }
+}
+
 /// The payload repeats the event's name. That copy is dropped, so the name that ACLs allow is the one that agents see.
-pub(super) async fn fire(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let payload = field(arguments, "Payload").bytes();
+pub(super) async fn fire(context: &Context, name: String, payload: &[u8]) -> Outcome {
     check_nested(payload)?;
-    let event = from_payload(&field(arguments, "Name").text(), payload);
+    let event = from_payload(&name, payload);
     let event = event.map_err(|error| Refusal::Rejected(format!("the event can't be read: {error}")))?;
     context.send(calls::fire(event)).await.map(|()| Output::empty())
 }
 
 /// Asks the members of all pools. A server of a different datacenter that does the same marks its call as `Forwarded`.
-pub(super) async fn keyring(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let (request, relay_factor) = key_request(arguments)?;
+pub(super) async fn keyring(context: &Context, wanted: Keyring<'_>) -> Outcome {
+    let (request, relay_factor) = key_request(&wanted)?;
     let context = &context.to(context.node().datacenter());
     let local = match context.send(calls::keys(request.clone(), relay_factor)).await {
         // These go into the pool's report. Any other refusal fails the whole call.
@@ -41,7 +48,7 @@ pub(super) async fn keyring(context: &Context, arguments: &Value<'_>) -> Outcome
         report => Ok(report?),
     };
     let mut asked = Vec::new();
-    if !field(arguments, "LocalOnly").is_true() && !field(arguments, "Forwarded").is_true() {
+    if !wanted.is_local_only && !wanted.is_forwarded {
         for datacenter in datacenter_names(context).await? {
             asked.push(ask_other_pool(context.to(&datacenter), request.clone(), relay_factor));
         }
@@ -52,13 +59,12 @@ pub(super) async fn keyring(context: &Context, arguments: &Value<'_>) -> Outcome
     Ok(Fields::new().with("Responses", Vec::from_iter(responses)).into())
 }
 
-fn key_request(arguments: &Value<'_>) -> Result<(KeyRequest, u8), Refusal> {
-    let key = field(arguments, "Key").text();
-    let relay_factor = field(arguments, "RelayFactor").unsigned();
-    refuse_many("relays", relay_factor as usize, RELAY_FACTOR_MAX)?;
-    let request = match field(arguments, "Operation").bytes() {
+fn key_request(wanted: &Keyring<'_>) -> Result<(KeyRequest, u8), Refusal> {
+    let key = wanted.key.exposed.clone();
+    refuse_many("relays", wanted.relay_factor as usize, RELAY_FACTOR_MAX)?;
+    let request = match wanted.operation {
         b"list" => KeyRequest::List,
-        _ if field(arguments, "LocalOnly").is_true() => {
+        _ if wanted.is_local_only => {
             return Err(Refusal::Rejected("LocalOnly can only be used for listing keys".to_owned()));
         }
         b"install" => KeyRequest::Install(key),
@@ -66,7 +72,7 @@ fn key_request(arguments: &Value<'_>) -> Result<(KeyRequest, u8), Refusal> {
         b"remove" => KeyRequest::Remove(key),
         other => return Err(Refusal::Rejected(format!("Invalid keyring operation {}", quote(other)))),
     };
-    Ok((request, relay_factor as u8))
+    Ok((request, wanted.relay_factor as u8))
 }
 
 /// Asks a different datacenter about its pool, or this one about the WAN pool. `None` if there is no WAN pool.

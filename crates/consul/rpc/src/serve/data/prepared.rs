@@ -1,6 +1,6 @@
 //! Prepared queries.
 
-use quorate_archive::structs::{Wire as _, field};
+use quorate_archive::structs::{Struct as _, Wire as _, field};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Answer, Body, Caller, Execute, Proposal, Query, Refusal, Reply, calls, done};
 use quorate_state::{
@@ -10,21 +10,30 @@ use uuid::Uuid;
 
 use super::results::{self, no_such_query};
 use crate::fields::Fields;
-use crate::serve::context::{Context, Outcome, Output};
-use crate::serve::method::only_fields_of;
+use crate::serve::arguments::{arguments, only_stored};
+use crate::serve::context::{Context, Outcome, Output, Source};
 
-pub(super) async fn all(context: &Context, _: &Value<'_>) -> Outcome {
+arguments! {
+    pub(super) open struct Execution {
+        name: Box<str> = "QueryIDOrName",
+        limit: u64 = "Limit",
+        only_mesh: bool = "Connect",
+        source: Source = "Source",
+        agent: Source = "Agent",
+    }
+}
+
+pub(super) async fn all(context: &Context) -> Outcome {
     results::ask(context, Query::AllPrepared).await
 }
 
-pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let answered = context.ask(Query::Prepared(id(field(arguments, "QueryID"))?)).await?;
+pub(super) async fn get(context: &Context, wanted: &Value<'_>) -> Outcome {
+    let answered = context.ask(Query::Prepared(id(wanted)?)).await?;
     only_query(answered.content())?;
     results::encode(context, answered).await
 }
 
-pub(super) async fn explain(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let name = field(arguments, "QueryIDOrName").text().into();
+pub(super) async fn explain(context: &Context, name: Box<str>) -> Outcome {
     let answered = context.send(calls::explain(name, context.consistency())).await?;
     context.encode(answered, |answer| Ok(Fields::new().with("Query", only_query(answer)?.write()))).await
 }
@@ -33,37 +42,28 @@ fn only_query(answer: &Answer) -> Result<&PreparedQuery, Refusal> {
     answer.queries()?.first().map(AsRef::as_ref).ok_or_else(no_such_query)
 }
 
-pub(super) async fn execute(context: &Context, arguments: &Value<'_>) -> Outcome {
+pub(super) async fn execute(context: &Context, wanted: Execution) -> Outcome {
     // Distances count only within the datacenter of the source, which by default is that of the agent.
-    let origin = ["Source", "Agent"].map(|name| field(field(arguments, name), "Datacenter").bytes());
-    let is_near = origin.into_iter().find(|name| !name.is_empty()) == Some(context.datacenter().as_bytes());
-    let execute = if is_near { execution(arguments) } else { execution(arguments).for_remote() };
+    let origin = if wanted.source.datacenter.is_empty() { &wanted.agent } else { &wanted.source };
+    let is_near = *origin.datacenter == *context.datacenter();
+    let execute = if is_near { execution(wanted) } else { execution(wanted).for_remote() };
     results::encode(context, context.send(calls::execute(execute.into(), context.consistency())).await?).await
 }
 
 /// Runs the query of a different datacenter that is failing over.
-pub(super) async fn execute_remote(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let mut query = read(field(arguments, "Query"), Uuid::nil())?;
+pub(super) async fn execute_remote(context: &Context, sent: &Value<'_>, wanted: Execution) -> Outcome {
+    let mut query = read(sent, Uuid::nil())?;
     let runner = Caller::with_token(&std::mem::take(&mut query.token).exposed).or_else(|| context.caller().clone());
-    let call = calls::execute_remotely(query, execution(arguments).for_remote().into(), context.consistency());
+    let call = calls::execute_remotely(query, execution(wanted).for_remote().into(), context.consistency());
     results::encode(context, context.by(runner).send(call).await?).await
 }
 
-fn execution(arguments: &Value<'_>) -> Execute {
-    let source = field(arguments, "Source");
-    Execute {
-        name: field(arguments, "QueryIDOrName").text().into(),
-        near: field(source, "Node").text().into(),
-        agent: field(field(arguments, "Agent"), "Node").text().into(),
-        address: field(source, "Ip").text().parse().ok(),
-        limit: usize::try_from(field(arguments, "Limit").unsigned()).ok().filter(|limit| *limit > 0),
-        only_mesh: field(arguments, "Connect").is_true(),
-    }
+fn execution(Execution { name, limit, only_mesh, source, agent }: Execution) -> Execute {
+    let limit = usize::try_from(limit).ok().filter(|limit| *limit > 0);
+    Execute { name, near: source.node, agent: agent.node, address: source.ip.parse().ok(), limit, only_mesh }
 }
 
-pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let verb = field(arguments, "Op").text();
-    let sent = field(arguments, "Query");
+pub(super) async fn apply(context: &Context, verb: String, sent: &Value<'_>) -> Outcome {
     let id = match (&*verb, field(sent, "ID").bytes()) {
         ("create", b"") => context.node().host().random.uuid(),
         ("create", _) => {
@@ -92,9 +92,9 @@ fn id(text: &Value<'_>) -> Result<Uuid, Refusal> {
 
 /// The query that was sent, unless it is invalid.
 fn read(sent: &Value<'_>, id: Uuid) -> Result<Box<PreparedQuery>, Refusal> {
-    only_fields_of::<PreparedQuery>(sent, &[])?;
-    only_fields_of::<Selector>(field(sent, "Service"), &[])?;
-    only_fields_of::<Failover>(field(field(sent, "Service"), "Failover"), &[])?;
+    only_stored(sent, PreparedQuery::has, &[])?;
+    only_stored(field(sent, "Service"), Selector::has, &[])?;
+    only_stored(field(field(sent, "Service"), "Failover"), Failover::has, &[])?;
     let query = PreparedQuery { id, ..PreparedQuery::read(sent) };
     let session = field(sent, "Session").text();
     if query.session.is_none() && !session.is_empty() {

@@ -1,7 +1,5 @@
 //! Who leads, and who takes part.
 
-use quorate_archive::structs::field;
-use quorate_base::msgpack::Value;
 use quorate_protocol::{Access, Consistency, Govern, Query, Refusal, Resource, Server, StatusFreshness, calls};
 use quorate_state::quote;
 
@@ -16,20 +14,20 @@ pub(super) async fn servers(context: &Context, consistency: Consistency) -> Resu
     Ok(context.send(calls::status(StatusFreshness::After(consistency))).await?.servers)
 }
 
-pub(super) async fn ping(_: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn ping(_: &Context) -> Outcome {
     Ok(Output::empty())
 }
 
-pub(super) async fn leader(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn leader(context: &Context) -> Outcome {
     let servers = servers(context, Consistency::STALE).await?;
     Ok(Output::of(servers.iter().find(|server| server.leader).map_or("", |leader| &leader.address)))
 }
 
-pub(super) async fn peers(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn peers(context: &Context) -> Outcome {
     Ok(Output::of(list(&servers(context, Consistency::STALE).await?, |server| &server.address)))
 }
 
-pub(super) async fn configuration(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn configuration(context: &Context) -> Outcome {
     let peer = |server: &Server| {
         Fields::new()
             .with("ID", server.id)
@@ -49,12 +47,12 @@ async fn servers_for_operator(context: &Context) -> Result<Vec<Server>, Refusal>
     servers(context, context.consistency()).await
 }
 
-pub(super) async fn remove_by_id(context: &Context, arguments: &Value<'_>) -> Outcome {
-    remove(context, "id", &field(arguments, "ID").text(), |server| server.id.to_string()).await
+pub(super) async fn remove_by_id(context: &Context, id: String) -> Outcome {
+    remove(context, "id", &id, |server| server.id.to_string()).await
 }
 
-pub(super) async fn remove_by_address(context: &Context, arguments: &Value<'_>) -> Outcome {
-    remove(context, "address", &field(arguments, "Address").text(), |server| server.address.clone()).await
+pub(super) async fn remove_by_address(context: &Context, address: String) -> Outcome {
+    remove(context, "address", &address, |server| server.address.clone()).await
 }
 
 async fn remove(context: &Context, kind: &str, wanted: &str, key: fn(&Server) -> String) -> Outcome {

@@ -1,29 +1,28 @@
 //! Transactions.
 
-use quorate_archive::structs::{Wire as _, field, given};
+use quorate_archive::structs::{Struct as _, Wire as _, field, given};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Freshness, InvalidStep, Refusal, Txn, TxnAnswer, calls, validate};
 use quorate_state::{CatalogVerb, Node, Service, TxnError, TxnOperation, TxnResult};
 
-use super::arguments::refuse_many;
 use super::results::{self, list};
 use super::{keys, registration};
 use crate::fields::Fields;
+use crate::serve::arguments::{argument, only_fields, only_stored, refuse_many};
 use crate::serve::context::{Context, Outcome, Output, query_meta};
 use crate::serve::entries;
-use crate::serve::method::{only_fields, only_fields_of};
 
 /// No agent of Consul sends more than 128. One of ours may be set to more, and reach us through Consul's servers.
 const STEPS_MAX: usize = 4_096;
 
 type Step = Result<TxnOperation, InvalidStep>;
 
-pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
-    transact(context, transaction(arguments)?).await
+pub(super) async fn apply(context: &Context, steps: &[Value<'_>]) -> Outcome {
+    transact(context, transaction(steps)?).await
 }
 
-pub(super) async fn read(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let txn = transaction(arguments)?;
+pub(super) async fn read(context: &Context, steps: &[Value<'_>]) -> Outcome {
+    let txn = transaction(steps)?;
     // Agents repeat this call whenever its answer is lost.
     if txn.writes {
         return Err(Refusal::Rejected("Txn.Read can't write; use Txn.Apply".to_owned()));
@@ -46,10 +45,9 @@ async fn transact(context: &Context, txn: Txn) -> Outcome {
     }
 }
 
-fn transaction(arguments: &Value<'_>) -> Result<Txn, Refusal> {
+fn transaction(steps: &[Value<'_>]) -> Result<Txn, Refusal> {
     const FAMILIES: [&str; 4] = ["KV", "Node", "Service", "Check"];
     let mut txn = Txn::default();
-    let steps = field(arguments, "Ops").items();
     refuse_many("operations", steps.len(), STEPS_MAX)?;
     for wanted in steps {
         let first = FAMILIES.into_iter().find_map(|family| Some((family, given(wanted, family)?)));
@@ -72,12 +70,9 @@ fn step(family: &str, verb: &str, wanted: &Value<'_>) -> Result<Step, Refusal> {
     let entry = field(wanted, name);
     let catalog_verb = || validate::catalog_verb(family, verb, field(entry, "ModifyIndex").unsigned());
     Ok(match family {
-        "KV" => {
-            only_fields(entry, keys::ENTRY_FIELDS)?;
-            keys::operation(verb, entry).map(TxnOperation::Key)
-        }
+        "KV" => keys::operation(verb, argument(wanted, name)?).map(TxnOperation::Key),
         "Node" => {
-            only_fields_of::<Node>(entry, &["Datacenter"])?;
+            only_stored(entry, Node::has, &["Datacenter"])?;
             validate::node_step(verb, Node::read(entry))
         }
         "Service" => {

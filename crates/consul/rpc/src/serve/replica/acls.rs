@@ -3,46 +3,40 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_archive::structs::{field, time_bytes};
-use quorate_base::msgpack::Value;
+use quorate_archive::structs::time_bytes;
 use quorate_mesh::remote::Release;
 use quorate_protocol::{AclQuery, Answer, Answered, HIDDEN, Indexed, Query, Refusal, TokenFilter, calls};
-use quorate_state::{AclEntry, AclId, Feed, MANAGEMENT_POLICY, Policy, parse_id};
+use quorate_state::{AclEntry, AclId, Feed, MANAGEMENT_POLICY, Policy};
 use uuid::Uuid;
 
 use crate::fields::{Binary, Fields};
-use crate::serve::access::acl::{self as for_clients, entry_fields, portable, stub_fields};
+use crate::serve::access::acl::{self as for_clients, TokenList, entry_fields, portable, stub_fields};
 use crate::serve::context::{Context, Outcome, Output};
 use crate::serve::secondary;
 
 /// The lines of the management policy that were added after Consul 1.8, by their release.
 const ADDED_RULES: [(Release, &str); 2] = [([1, 11, 0], "\nmesh = \"write\""), ([1, 13, 0], "\npeering = \"write\"")];
 
-pub(super) async fn list_tokens(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let wants_global = field(arguments, "IncludeGlobal").is_true() && !field(arguments, "IncludeLocal").is_true();
-    match wants_global && lists_for_replication(context, arguments) {
+pub(super) async fn list_tokens(context: &Context, wanted: TokenList) -> Outcome {
+    let wants_all = [&wanted.policy, &wanted.role, &wanted.method].iter().all(|it| it.is_empty());
+    match wants_all && wanted.global && !wanted.local && secondary::is_replicating(context) {
         true => list(context, AclQuery::Tokens(TokenFilter::default()), "Tokens").await,
-        false => for_clients::tokens(context, arguments).await,
+        false => for_clients::tokens(context, wanted).await,
     }
 }
 
-pub(super) async fn list_policies(context: &Context, arguments: &Value<'_>) -> Outcome {
-    match lists_for_replication(context, arguments) {
+pub(super) async fn list_policies(context: &Context) -> Outcome {
+    match secondary::is_replicating(context) {
         true => list(context, AclQuery::Policies, "Policies").await,
-        false => for_clients::policies(context, arguments).await,
+        false => for_clients::policies(context).await,
     }
 }
 
-pub(super) async fn list_roles(context: &Context, arguments: &Value<'_>) -> Outcome {
-    match lists_for_replication(context, arguments) {
+pub(super) async fn list_roles(context: &Context, policy: String) -> Outcome {
+    match policy.is_empty() && secondary::is_replicating(context) {
         true => list(context, AclQuery::Roles(None), "Roles").await,
-        false => for_clients::roles(context, arguments).await,
+        false => for_clients::roles(context, policy).await,
     }
-}
-
-fn lists_for_replication(context: &Context, arguments: &Value<'_>) -> bool {
-    secondary::is_replicating(context)
-        && ["Policy", "Role", "AuthMethod"].iter().all(|name| field(arguments, name).bytes().is_empty())
 }
 
 async fn list(context: &Context, query: AclQuery, name: &'static str) -> Outcome {
@@ -58,25 +52,26 @@ async fn list(context: &Context, query: AclQuery, name: &'static str) -> Outcome
     context.encode(answered, fields).await
 }
 
-pub(super) async fn read_tokens(context: &Context, arguments: &Value<'_>) -> Outcome {
-    read(context, AclQuery::Tokens(TokenFilter::default()), "Tokens", ids(arguments, "AccessorIDs", AclId::Token)?)
-        .await
+pub(super) async fn read_tokens(context: &Context, ids: Vec<Uuid>) -> Outcome {
+    read(context, AclQuery::Tokens(TokenFilter::default()), "Tokens", ids, AclId::Token).await
 }
 
-pub(super) async fn read_policies(context: &Context, arguments: &Value<'_>) -> Outcome {
-    read(context, AclQuery::Policies, "Policies", ids(arguments, "PolicyIDs", AclId::Policy)?).await
+pub(super) async fn read_policies(context: &Context, ids: Vec<Uuid>) -> Outcome {
+    read(context, AclQuery::Policies, "Policies", ids, AclId::Policy).await
 }
 
-pub(super) async fn read_roles(context: &Context, arguments: &Value<'_>) -> Outcome {
-    read(context, AclQuery::Roles(None), "Roles", ids(arguments, "RoleIDs", AclId::Role)?).await
+pub(super) async fn read_roles(context: &Context, ids: Vec<Uuid>) -> Outcome {
+    read(context, AclQuery::Roles(None), "Roles", ids, AclId::Role).await
 }
 
-fn ids(arguments: &Value<'_>, name: &str, kind: fn(Uuid) -> AclId) -> Result<BTreeSet<AclId>, Refusal> {
-    let ids = field(arguments, name).items().iter().map(|id| parse_id(&id.text()).map(kind));
-    ids.collect::<Option<_>>().ok_or_else(|| Refusal::Rejected(format!("{name} may only contain UUIDs")))
-}
-
-async fn read(context: &Context, all: AclQuery, name: &'static str, ids: BTreeSet<AclId>) -> Outcome {
+async fn read(
+    context: &Context,
+    all: AclQuery,
+    name: &'static str,
+    ids: Vec<Uuid>,
+    kind: fn(Uuid) -> AclId,
+) -> Outcome {
+    let ids = BTreeSet::from_iter(ids.into_iter().map(kind));
     let answered = ask(context, all).await?;
     let release = secondary::release(context);
     let fields = move |answer: &Answer| {
@@ -138,7 +133,7 @@ fn as_accepted_by(release: Release, entry: &AclEntry) -> AclEntry {
 }
 
 /// How this datacenter's own copy is doing.
-pub(super) async fn status(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn status(context: &Context) -> Outcome {
     let copies = match context.send(calls::replication()).await {
         Err(Refusal::NoPath) if !context.is_remote() => Vec::new(),
         copies => copies?,

@@ -1,7 +1,5 @@
 //! Serves the replication of config entries, and of intentions to a Consul from before 1.9.
 
-use quorate_archive::structs::field;
-use quorate_base::msgpack::Value;
 use quorate_mesh::remote::{self, Release};
 use quorate_protocol::{Access, Answered, ConfigQuery, Consistency, Refusal, Resource};
 
@@ -24,8 +22,7 @@ const FIRST_KINDS: [&str; 7] = [
 /// From this release on, Consul copies intentions as config entries.
 const INTENTIONS_AS_ENTRIES: Release = [1, 9, 0];
 
-pub(super) async fn entries(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let mut kinds = field(arguments, "Kinds").texts();
+pub(super) async fn entries(context: &Context, mut kinds: Vec<String>) -> Outcome {
     if kinds.is_empty() {
         kinds.extend(FIRST_KINDS.map(str::to_owned));
     }
@@ -50,15 +47,15 @@ pub(super) async fn entries(context: &Context, arguments: &Value<'_>) -> Outcome
     show_answer(context, answered, Box::new(show)).await
 }
 
-pub(super) async fn intentions(context: &Context, arguments: &Value<'_>) -> Outcome {
-    if field(arguments, "Legacy").is_true() {
+pub(super) async fn intentions(context: &Context, is_legacy: bool, filter: String) -> Outcome {
+    if is_legacy {
         // A secondary drops its old table once ours is empty, and it has copied config entries up to this index.
         let Answered { answer, freshness, .. } = context.ask(all_entries().into()).await?;
         return Ok(query_meta(answer.index, freshness, false).with("DataOrigin", "legacy").into());
     }
     let is_copied = secondary::is_calling(context) && secondary::release(context) < INTENTIONS_AS_ENTRIES;
-    if !is_copied || !field(arguments, "Filter").bytes().is_empty() {
-        return list_intentions(context, arguments).await;
+    if !is_copied || !filter.is_empty() {
+        return list_intentions(context, filter).await;
     }
     let answered = ask_unfiltered(context, ConfigQuery::Intentions { filter: String::new() }).await?;
     let show =

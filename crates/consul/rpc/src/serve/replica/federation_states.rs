@@ -13,18 +13,17 @@ use crate::serve::context::{Context, Outcome, Output};
 /// A state never changes.
 const INDEX: Index = 1;
 
-pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
+pub(super) async fn apply(context: &Context, verb: &[u8], state: &Value<'_>) -> Outcome {
     require_operator(context, Access::Write).await?;
-    let has_gateways = !field(field(arguments, "State"), "MeshGateways").items().is_empty();
-    if has_gateways || field(arguments, "Op").bytes() != b"upsert" {
+    let has_gateways = !field(state, "MeshGateways").items().is_empty();
+    if has_gateways || verb != b"upsert" {
         return Err(Refusal::Rejected("a primary datacenter of Quorate keeps no list of mesh gateways".to_owned()));
     }
     Ok(Output::of(true))
 }
 
-pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let context = &context.to(&field(arguments, "TargetDatacenter").text());
-    let wanted = field(arguments, "Datacenter").text();
+pub(super) async fn get(context: &Context, target: String, wanted: String) -> Outcome {
+    let context = &context.to(&target);
     require_operator(context, Access::Read).await?;
     let meta = after_wait(context).await?;
     Ok(meta
@@ -35,13 +34,13 @@ pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
         .into())
 }
 
-pub(super) async fn list(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn list(context: &Context) -> Outcome {
     require_operator(context, Access::Read).await?;
     let meta = after_wait(context).await?;
     Ok(meta.with("States", Vec::from_iter(datacenters(context).await?.iter().map(|it| state(it)))).into())
 }
 
-pub(super) async fn gateways(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn gateways(context: &Context) -> Outcome {
     context.node().acl().permissions(context.caller()).await?;
     Ok(after_wait(context).await?.with("DatacenterNodes", Fields::new()).into())
 }

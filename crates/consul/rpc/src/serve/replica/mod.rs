@@ -7,10 +7,11 @@ mod config;
 mod federation_states;
 mod intermediate;
 
+use super::access::acl::TokenList;
 use super::method::{Method, methods};
 
 pub(super) const METHODS: &[Method] = methods! {
-    "ACL.TokenList" ["IncludeLocal", "IncludeGlobal", "Policy", "Role", "AuthMethod"] => acls::list_tokens,
+    "ACL.TokenList" [TokenList] => acls::list_tokens,
     "ACL.PolicyList" [] => acls::list_policies,
     "ACL.RoleList" ["Policy"] => acls::list_roles,
     "ACL.TokenBatchRead" ["AccessorIDs"] => acls::read_tokens,
@@ -18,10 +19,10 @@ pub(super) const METHODS: &[Method] = methods! {
     "ACL.RoleBatchRead" ["RoleIDs"] => acls::read_roles,
     "ACL.ReplicationStatus" [] => acls::status,
     "ConfigEntry.ListAll" ["Kinds"] => config::entries,
-    "Intention.List" ["Legacy"] => config::intentions,
+    "Intention.List" ["Legacy", "Filter"] => config::intentions,
     "ConnectCA.SignIntermediate" ["CSR"] => intermediate::sign,
     "FederationState.Apply" ["Op", "State"] => federation_states::apply,
-    "FederationState.Get" ["TargetDatacenter"] => federation_states::get,
+    "FederationState.Get" ["TargetDatacenter", "Datacenter"] => federation_states::get,
     "FederationState.List" [] => federation_states::list,
     "FederationState.ListMeshGateways" [] => federation_states::gateways,
 };

@@ -1,6 +1,6 @@
 //! ACL entries as Consul sends and expects them.
 
-use quorate_archive::structs::{acl_fields, acl_hash, field, time_bytes};
+use quorate_archive::structs::{Struct as _, acl_fields, acl_hash, field, time_bytes};
 use quorate_base::msgpack::Value;
 use quorate_protocol::Refusal;
 use quorate_state::{AclEntry, AuthMethod, BindingRule, Link, Policy, Role, Token, parse_id};
@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use crate::access::AclKind as Kind;
 use crate::fields::{Binary, Fields};
-use crate::serve::method::{only_fields_of, with_field};
+use crate::serve::arguments::{only_stored, with_field};
 
 /// The id of a new entry, and of a link by name.
 const NIL: &[u8] = b"00000000-0000-0000-0000-000000000000";
@@ -49,11 +49,11 @@ fn link(link: &Link) -> Json {
 pub(super) fn sent(kind: Kind, entry: &Value<'_>, invalid: &str) -> Result<AclEntry, Refusal> {
     // A hash comes back from clients that have read the entry.
     match kind {
-        Kind::Token => only_fields_of::<Token>(entry, &["Hash", "Type", "Rules", "ExpirationTTL"]),
-        Kind::Policy => only_fields_of::<Policy>(entry, &["Hash"]),
-        Kind::Role => only_fields_of::<Role>(entry, &["Hash"]),
-        Kind::AuthMethod => only_fields_of::<AuthMethod>(entry, &["Hash"]),
-        Kind::BindingRule => only_fields_of::<BindingRule>(entry, &["Hash"]),
+        Kind::Token => only_stored(entry, Token::has, &["Hash", "Type", "Rules", "ExpirationTTL"]),
+        Kind::Policy => only_stored(entry, Policy::has, &["Hash"]),
+        Kind::Role => only_stored(entry, Role::has, &["Hash"]),
+        Kind::AuthMethod => only_stored(entry, AuthMethod::has, &["Hash"]),
+        Kind::BindingRule => only_stored(entry, BindingRule::has, &["Hash"]),
     }?;
     let id = if let Kind::Token = kind { "AccessorID" } else { "ID" };
     let mut entry = with_id(entry, id).ok_or_else(|| Refusal::Rejected(invalid.to_owned()))?;
@@ -73,7 +73,7 @@ fn with_id<'a>(of: &Value<'a>, name: &'static str) -> Option<Value<'a>> {
     }
 }
 
-/// The id in a field, by which an entry of this kind is looked up.
-pub(super) fn id(of: &Value<'_>, name: &str, kind: &str) -> Result<Uuid, Refusal> {
-    quorate_protocol::AclQuery::parse_id(&field(of, name).text(), kind).map_err(Refusal::rejected)
+/// The id by which an entry of this kind is looked up.
+pub(super) fn id(text: &str, kind: &str) -> Result<Uuid, Refusal> {
+    quorate_protocol::AclQuery::parse_id(text, kind).map_err(Refusal::rejected)
 }

@@ -2,8 +2,6 @@
 //! newer, which takes up to 30 s after it joins.
 
 use quorate_acl::{Authorizer, Resource};
-use quorate_archive::structs::field;
-use quorate_base::msgpack::Value;
 use quorate_protocol::{Caller, Refusal};
 
 use super::resolve::{holder, is_agent, must_hide_token};
@@ -21,11 +19,11 @@ const LISTS: [(Resource, &str, &str); 7] = [
     (Resource::Session, "Sessions", "Node"),
 ];
 
-pub(super) async fn policy(context: &Context, arguments: &Value<'_>) -> Outcome {
+pub(super) async fn policy(context: &Context, secret: String) -> Outcome {
     let node = context.node();
     // An agent names the primary datacenter, but the rules of its own count.
     let context = context.to(if is_agent(context) { node.datacenter() } else { context.datacenter() });
-    let context = context.by(Caller::with_token(&field(arguments, "ACL").text()));
+    let context = context.by(Caller::with_token(&secret));
     let holder = holder(&context).await?;
     if must_hide_token(&context) {
         return Err(Refusal::unknown_token());
@@ -55,6 +53,6 @@ fn rules(authorizer: &Authorizer) -> Fields {
     policy
 }
 
-pub(super) async fn refuse(_: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn refuse(_: &Context) -> Outcome {
     Err(Refusal::Rejected("Quorate does not serve the legacy ACL system; use tokens and policies".to_owned()))
 }

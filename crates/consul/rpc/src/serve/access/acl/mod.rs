@@ -8,7 +8,7 @@ mod resolve;
 mod write;
 
 pub(crate) use self::entries::{entry_fields, stub_fields};
-pub(crate) use self::read::{policies, roles, tokens};
+pub(crate) use self::read::{TokenList, policies, roles, tokens};
 use crate::serve::method::{Method, methods};
 
 pub(crate) const METHODS: &[Method] = methods! {
@@ -24,7 +24,7 @@ pub(crate) const METHODS: &[Method] = methods! {
     "ACL.Authorize" ["Requests"] => resolve::authorize,
     "ACL.BootstrapTokens" [] => write::bootstrap,
     "ACL.TokenSet" ["ACLToken", "Create"] => write::token,
-    "ACL.TokenClone" ["ACLToken", "Create"] => write::clone_token,
+    "ACL.TokenClone" ["ACLToken"] and ["Create"] => write::clone_token,
     "ACL.TokenDelete" ["TokenID"] => write::delete_token,
     "ACL.PolicySet" ["Policy"] => write::policy,
     "ACL.PolicyDelete" ["PolicyID"] => write::delete_policy,
@@ -36,9 +36,9 @@ pub(crate) const METHODS: &[Method] = methods! {
     "ACL.BindingRuleDelete" ["BindingRuleID"] => write::delete_binding_rule,
     "ACL.Login" ["Auth"] => write::log_in,
     "ACL.Logout" [] => write::log_out,
-    "ACL.GetPolicy" ["ACL", "ETag"] => legacy::policy,
+    "ACL.GetPolicy" ["ACL"] and ["ETag"] => legacy::policy,
     "ACL.Bootstrap" [] => legacy::refuse,
-    "ACL.Apply" ["Op", "ACL"] => legacy::refuse,
-    "ACL.Get" ["ACL"] => legacy::refuse,
+    "ACL.Apply" [] and ["Op", "ACL"] => legacy::refuse,
+    "ACL.Get" [] and ["ACL"] => legacy::refuse,
     "ACL.List" [] => legacy::refuse,
 };

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use quorate_archive::structs::field;
-use quorate_base::msgpack::Value;
 use quorate_protocol::{
     AclQuery, Answer, Caller, Consistency, DefaultPolicy, Query, Refusal, TokenFilter, rules_of_identities,
 };
@@ -12,14 +10,25 @@ use quorate_state::{AclEntry, AclId, Policy};
 use super::entries::{entry_fields, id, stub_fields};
 use super::{portable, resolve};
 use crate::fields::Fields;
+use crate::serve::arguments::arguments;
 use crate::serve::context::{Context, Outcome};
 
-pub(super) async fn token(context: &Context, arguments: &Value<'_>) -> Outcome {
-    if field(arguments, "TokenIDType").bytes() != b"accessor" {
-        return own_token(&context.by(Caller::with_token(&field(arguments, "TokenID").text()))).await;
+arguments! {
+    pub(crate) open struct TokenList {
+        local: bool = "IncludeLocal",
+        global: bool = "IncludeGlobal",
+        policy: String = "Policy",
+        role: String = "Role",
+        method: String = "AuthMethod",
     }
-    let accessor = id(arguments, "TokenID", "token")?;
-    if !field(arguments, "Expanded").is_true() {
+}
+
+pub(super) async fn token(context: &Context, token: String, id_type: &[u8], is_expanded: bool) -> Outcome {
+    if id_type != b"accessor" {
+        return own_token(&context.by(Caller::with_token(&token))).await;
+    }
+    let accessor = id(&token, "token")?;
+    if !is_expanded {
         return one(context, AclQuery::Entry(AclId::Token(accessor)), "Token").await;
     }
     let config = context.node().acl().config().ok_or(Refusal::AclsDisabled)?;
@@ -66,12 +75,12 @@ fn synthetic(policy: Policy) -> AclEntry {
     AclEntry::Policy(Policy { id, name: format!("synthetic-policy-{id}"), ..policy }.into())
 }
 
-pub(crate) async fn tokens(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let depending_on = match ["Policy", "Role", "AuthMethod"].map(|name| has(arguments, name)) {
-        [false, false, false] => None,
-        [true, false, false] => Some(AclId::Policy(id(arguments, "Policy", "token")?)),
-        [false, true, false] => Some(AclId::Role(id(arguments, "Role", "token")?)),
-        [false, false, true] => Some(AclId::AuthMethod(field(arguments, "AuthMethod").text())),
+pub(crate) async fn tokens(context: &Context, TokenList { local, global, policy, role, method }: TokenList) -> Outcome {
+    let depending_on = match (&*policy, &*role, &*method) {
+        ("", "", "") => None,
+        (policy, "", "") => Some(AclId::Policy(id(policy, "token")?)),
+        ("", role, "") => Some(AclId::Role(id(role, "token")?)),
+        ("", "", _) => Some(AclId::AuthMethod(method)),
         _ => {
             return Err(Refusal::Rejected(
                 "can only filter by one of policy, role, or auth method at a time".to_owned(),
@@ -79,7 +88,6 @@ pub(crate) async fn tokens(context: &Context, arguments: &Value<'_>) -> Outcome 
         }
     };
     // Asking for neither is asking for both.
-    let [local, global] = ["IncludeLocal", "IncludeGlobal"].map(|name| field(arguments, name).is_true());
     let is_wanted = move |it: &&AclEntry| local == global || matches!(it, AclEntry::Token(it) if it.is_local == local);
     let show = move |all: &[AclEntry]| {
         Fields::new().with("Tokens", Vec::from_iter(all.iter().filter(is_wanted).map(stub_fields)))
@@ -87,50 +95,44 @@ pub(crate) async fn tokens(context: &Context, arguments: &Value<'_>) -> Outcome 
     ask(context, AclQuery::Tokens(TokenFilter { depending_on, service: String::new() }), Box::new(show)).await
 }
 
-pub(super) async fn policy(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let query = match has(arguments, "PolicyID") {
-        true => AclQuery::Entry(AclId::Policy(id(arguments, "PolicyID", "policy")?)),
-        false => AclQuery::PolicyNamed(field(arguments, "PolicyName").text()),
+pub(super) async fn policy(context: &Context, by_id: String, name: String) -> Outcome {
+    let query = if by_id.is_empty() {
+        AclQuery::PolicyNamed(name)
+    } else {
+        AclQuery::Entry(AclId::Policy(id(&by_id, "policy")?))
     };
     one(context, query, "Policy").await
 }
 
-pub(crate) async fn policies(context: &Context, _: &Value<'_>) -> Outcome {
+pub(crate) async fn policies(context: &Context) -> Outcome {
     list(context, AclQuery::Policies, "Policies").await
 }
 
-pub(super) async fn role(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let query = match has(arguments, "RoleID") {
-        true => AclQuery::Entry(AclId::Role(id(arguments, "RoleID", "role")?)),
-        false => AclQuery::RoleNamed(field(arguments, "RoleName").text()),
-    };
+pub(super) async fn role(context: &Context, by_id: String, name: String) -> Outcome {
+    let query =
+        if by_id.is_empty() { AclQuery::RoleNamed(name) } else { AclQuery::Entry(AclId::Role(id(&by_id, "role")?)) };
     one(context, query, "Role").await
 }
 
-pub(crate) async fn roles(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let policy = has(arguments, "Policy").then(|| id(arguments, "Policy", "role")).transpose()?;
+pub(crate) async fn roles(context: &Context, policy: String) -> Outcome {
+    let policy = (!policy.is_empty()).then(|| id(&policy, "role")).transpose()?;
     list(context, AclQuery::Roles(policy), "Roles").await
 }
 
-pub(super) async fn auth_method(context: &Context, arguments: &Value<'_>) -> Outcome {
-    one(context, AclQuery::Entry(AclId::AuthMethod(field(arguments, "AuthMethodName").text())), "AuthMethod").await
+pub(super) async fn auth_method(context: &Context, name: String) -> Outcome {
+    one(context, AclQuery::Entry(AclId::AuthMethod(name)), "AuthMethod").await
 }
 
-pub(super) async fn auth_methods(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn auth_methods(context: &Context) -> Outcome {
     list(context, AclQuery::AuthMethods, "AuthMethods").await
 }
 
-pub(super) async fn binding_rule(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let rule = AclId::BindingRule(id(arguments, "BindingRuleID", "binding rule")?);
-    one(context, AclQuery::Entry(rule), "BindingRule").await
+pub(super) async fn binding_rule(context: &Context, rule: String) -> Outcome {
+    one(context, AclQuery::Entry(AclId::BindingRule(id(&rule, "binding rule")?)), "BindingRule").await
 }
 
-pub(super) async fn binding_rules(context: &Context, arguments: &Value<'_>) -> Outcome {
-    list(context, AclQuery::BindingRules(field(arguments, "AuthMethod").text()), "BindingRules").await
-}
-
-fn has(arguments: &Value<'_>, name: &str) -> bool {
-    !field(arguments, name).bytes().is_empty()
+pub(super) async fn binding_rules(context: &Context, method: String) -> Outcome {
+    list(context, AclQuery::BindingRules(method), "BindingRules").await
 }
 
 async fn one(context: &Context, query: AclQuery, name: &'static str) -> Outcome {

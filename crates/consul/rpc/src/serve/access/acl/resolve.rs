@@ -72,11 +72,10 @@ pub(super) async fn token(context: &Context) -> Result<Fields, Refusal> {
     Ok(meta.with("Token", entry_fields(&AclEntry::Token(token.into()))))
 }
 
-pub(super) async fn policies(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let wanted = field(arguments, "PolicyIDs");
+pub(super) async fn policies(context: &Context, wanted: Vec<String>) -> Outcome {
     let outcome = match is_agent(context) {
-        true => merged_policy(context, wanted).await,
-        false => linked(context, wanted, "Policies").await,
+        true => merged_policy(context, &wanted).await,
+        false => linked(context, &wanted, "Policies").await,
     };
     outcome.map_err(|refusal| denial_for_agents(context, refusal))
 }
@@ -87,7 +86,7 @@ fn denial_for_agents(context: &Context, refusal: Refusal) -> Refusal {
     if is_kept { refusal } else { Refusal::denied_without_reason() }
 }
 
-async fn merged_policy(context: &Context, wanted: &Value<'_>) -> Outcome {
+async fn merged_policy(context: &Context, wanted: &[String]) -> Outcome {
     let holder = match holder(context).await {
         Ok(holder) => holder,
         Err(refusal @ Refusal::Denied(_)) => return Err(refusal),
@@ -95,7 +94,7 @@ async fn merged_policy(context: &Context, wanted: &Value<'_>) -> Outcome {
         Err(refusal) => last_known_holder(context).ok_or(refusal)?,
     };
     let id = id_of(&holder.rules);
-    if wanted.texts() != [id.to_string()] {
+    if wanted != [id.to_string()] {
         return Err(Refusal::denied_without_reason());
     }
     let is_long = holder.bytes() > LONG_BYTES;
@@ -108,17 +107,17 @@ async fn merged_policy(context: &Context, wanted: &Value<'_>) -> Outcome {
     context.node().workers().run_if_long(is_long, encode).await
 }
 
-pub(super) async fn roles(context: &Context, arguments: &Value<'_>) -> Outcome {
+pub(super) async fn roles(context: &Context, wanted: Vec<String>) -> Outcome {
     if is_agent(context) {
         return Err(Refusal::denied_without_reason());
     }
-    linked(context, field(arguments, "RoleIDs"), "Roles").await.map_err(|refusal| denial_for_agents(context, refusal))
+    linked(context, &wanted, "Roles").await.map_err(|refusal| denial_for_agents(context, refusal))
 }
 
 /// The policies or roles with these ids, which the caller's token must have.
-async fn linked(context: &Context, ids: &Value<'_>, name: &'static str) -> Outcome {
+async fn linked(context: &Context, ids: &[String], name: &'static str) -> Outcome {
     holder(context).await?;
-    let mut wanted = BTreeSet::from_iter(ids.texts().iter().map(|id| parse_id(id)));
+    let mut wanted = BTreeSet::from_iter(ids.iter().map(|id| parse_id(id)));
     let stored = own_entries(context);
     let rewrite =
         move || Vec::from_iter(stored.iter().map(portable::entry).chain(portable::policies_for(stored.iter())));
@@ -140,8 +139,7 @@ async fn linked(context: &Context, ids: &Value<'_>, name: &'static str) -> Outco
         .await
 }
 
-pub(super) async fn authorize(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let cases = field(arguments, "Requests").items();
+pub(super) async fn authorize(context: &Context, cases: &[Value<'_>]) -> Outcome {
     if cases.len() > AUTHORIZATIONS_MAX {
         return Err(Refusal::Rejected(format!(
             "Refusing to process more than {AUTHORIZATIONS_MAX} authorizations at once"

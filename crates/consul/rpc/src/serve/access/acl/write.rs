@@ -1,16 +1,26 @@
 //! Changes ACL entries, and logs in and out. The leader validates the entries.
 
-use quorate_archive::structs::{Wire, field, given};
+use std::collections::BTreeMap;
+
+use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Access, AclRequest, Login, LoginOutcome, LoginStep, Refusal, Resource, calls};
 use quorate_state::{AclEntry, AclId, Secret, parse_id};
 
 use super::entries::{entry_fields, id, sent};
 use crate::access::AclKind as Kind;
+use crate::serve::arguments::arguments;
 use crate::serve::context::{Context, Outcome, Output};
-use crate::serve::method::only_fields;
 
-pub(super) async fn bootstrap(context: &Context, _: &Value<'_>) -> Outcome {
+arguments! {
+    pub(super) closed struct Credentials {
+        method: String = "AuthMethod",
+        bearer: Secret = "BearerToken",
+        meta: BTreeMap<String, String> = "Meta",
+    }
+}
+
+pub(super) async fn bootstrap(context: &Context) -> Outcome {
     match change(context, Ok(AclRequest::Bootstrap(Secret::default()))).await {
         // The agent puts these words in front itself.
         Err(Refusal::Denied(denial)) => {
@@ -20,14 +30,13 @@ pub(super) async fn bootstrap(context: &Context, _: &Value<'_>) -> Outcome {
     }
 }
 
-pub(super) async fn token(context: &Context, arguments: &Value<'_>) -> Outcome {
-    change(context, token_request(arguments)).await
+pub(super) async fn token(context: &Context, fields: &Value<'_>, is_create: bool) -> Outcome {
+    change(context, token_request(fields, is_create)).await
 }
 
-fn token_request(arguments: &Value<'_>) -> Result<AclRequest, Refusal> {
-    let fields = field(arguments, "ACLToken");
+fn token_request(fields: &Value<'_>, is_create: bool) -> Result<AclRequest, Refusal> {
     let is_set = |name: &&str| !field(fields, name).bytes().is_empty();
-    let is_new = field(arguments, "Create").is_true() || !is_set(&"AccessorID");
+    let is_new = is_create || !is_set(&"AccessorID");
     let invalid =
         if is_new { "Invalid Token: AccessorID - not a valid UUID" } else { "AccessorID is not a valid UUID" };
     let entry = sent(Kind::Token, fields, invalid)?;
@@ -41,69 +50,62 @@ fn token_request(arguments: &Value<'_>) -> Result<AclRequest, Refusal> {
     }
 }
 
-pub(super) async fn clone_token(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let token = field(arguments, "ACLToken");
+pub(super) async fn clone_token(context: &Context, token: &Value<'_>) -> Outcome {
     let request = |accessor| AclRequest::CloneToken(accessor, field(token, "Description").text());
-    change(context, id(token, "AccessorID", "token").map(request)).await
+    change(context, id(&field(token, "AccessorID").text(), "token").map(request)).await
 }
 
-pub(super) async fn policy(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let policy = field(arguments, "Policy");
+pub(super) async fn policy(context: &Context, policy: &Value<'_>) -> Outcome {
     if field(policy, "Syntax").unsigned() != 0 {
         return Err(Refusal::Rejected("Quorate does not read the legacy syntax of rules".to_owned()));
     }
     write(context, sent(Kind::Policy, policy, "Policy ID invalid UUID")).await
 }
 
-pub(super) async fn role(context: &Context, arguments: &Value<'_>) -> Outcome {
-    write(context, sent(Kind::Role, field(arguments, "Role"), "Role ID invalid UUID")).await
+pub(super) async fn role(context: &Context, role: &Value<'_>) -> Outcome {
+    write(context, sent(Kind::Role, role, "Role ID invalid UUID")).await
 }
 
-pub(super) async fn auth_method(context: &Context, arguments: &Value<'_>) -> Outcome {
-    write(context, sent(Kind::AuthMethod, field(arguments, "AuthMethod"), "an auth method has no ID")).await
+pub(super) async fn auth_method(context: &Context, method: &Value<'_>) -> Outcome {
+    write(context, sent(Kind::AuthMethod, method, "an auth method has no ID")).await
 }
 
-pub(super) async fn binding_rule(context: &Context, arguments: &Value<'_>) -> Outcome {
-    write(context, sent(Kind::BindingRule, field(arguments, "BindingRule"), "Binding Rule ID invalid UUID")).await
+pub(super) async fn binding_rule(context: &Context, rule: &Value<'_>) -> Outcome {
+    write(context, sent(Kind::BindingRule, rule, "Binding Rule ID invalid UUID")).await
 }
 
-pub(super) async fn delete_token(context: &Context, arguments: &Value<'_>) -> Outcome {
+pub(super) async fn delete_token(context: &Context, accessor: String) -> Outcome {
     let invalid = || Refusal::Rejected("Accessor ID is missing or an invalid UUID".to_owned());
-    delete(context, parse_id(&field(arguments, "TokenID").text()).map(AclId::Token).ok_or_else(invalid)).await
+    delete(context, parse_id(&accessor).map(AclId::Token).ok_or_else(invalid)).await
 }
 
-pub(super) async fn delete_policy(context: &Context, arguments: &Value<'_>) -> Outcome {
-    delete(context, id(arguments, "PolicyID", "policy").map(AclId::Policy)).await
+pub(super) async fn delete_policy(context: &Context, policy: String) -> Outcome {
+    delete(context, id(&policy, "policy").map(AclId::Policy)).await
 }
 
-pub(super) async fn delete_role(context: &Context, arguments: &Value<'_>) -> Outcome {
-    delete(context, id(arguments, "RoleID", "role").map(AclId::Role)).await
+pub(super) async fn delete_role(context: &Context, role: String) -> Outcome {
+    delete(context, id(&role, "role").map(AclId::Role)).await
 }
 
-pub(super) async fn delete_auth_method(context: &Context, arguments: &Value<'_>) -> Outcome {
-    delete(context, Ok(AclId::AuthMethod(field(arguments, "AuthMethodName").text()))).await.map(|_| Output::of(true))
+pub(super) async fn delete_auth_method(context: &Context, name: String) -> Outcome {
+    delete(context, Ok(AclId::AuthMethod(name))).await.map(|_| Output::of(true))
 }
 
-pub(super) async fn delete_binding_rule(context: &Context, arguments: &Value<'_>) -> Outcome {
-    delete(context, id(arguments, "BindingRuleID", "binding rule").map(AclId::BindingRule))
-        .await
-        .map(|_| Output::of(true))
+pub(super) async fn delete_binding_rule(context: &Context, rule: String) -> Outcome {
+    delete(context, id(&rule, "binding rule").map(AclId::BindingRule)).await.map(|_| Output::of(true))
 }
 
-pub(super) async fn log_in(context: &Context, arguments: &Value<'_>) -> Outcome {
+pub(super) async fn log_in(context: &Context, credentials: Option<Credentials>) -> Outcome {
     let missing = || Refusal::Rejected("Invalid Login request: Missing auth parameters".to_owned());
-    let auth = given(arguments, "Auth").ok_or_else(missing)?;
-    only_fields(auth, &["AuthMethod", "BearerToken", "Meta"])?;
-    let meta = Wire::read(field(auth, "Meta"));
-    let step = LoginStep::Bearer(Secret { exposed: field(auth, "BearerToken").text() });
-    let login = Login { method: field(auth, "AuthMethod").text(), meta, step };
+    let Credentials { method, bearer, meta } = credentials.ok_or_else(missing)?;
+    let login = Login { method, meta, step: LoginStep::Bearer(bearer) };
     match context.send(calls::log_in(login.into())).await? {
         LoginOutcome::Token(token) => Ok(Output::of(entry_fields(&token))),
         LoginOutcome::AuthUrl(_) => Err(Refusal::wrong_reply()),
     }
 }
 
-pub(super) async fn log_out(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn log_out(context: &Context) -> Outcome {
     context.send(calls::log_out()).await.map(|()| Output::of(true))
 }
 

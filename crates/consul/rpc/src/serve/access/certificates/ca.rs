@@ -49,17 +49,16 @@ impl Encode for ServiceRoot {
     }
 }
 
-pub(super) async fn roots(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn roots(context: &Context) -> Outcome {
     Ok(Roots::ask(context).await?.fields().into())
 }
 
-pub(super) async fn configuration(context: &Context, _: &Value<'_>) -> Outcome {
+pub(super) async fn configuration(context: &Context) -> Outcome {
     let config = context.send(calls::ca_configuration(context.consistency())).await?;
     Ok(config_fields(&config).into())
 }
 
-pub(super) async fn configure(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let sent = field(arguments, "Config");
+pub(super) async fn configure(context: &Context, sent: &Value<'_>) -> Outcome {
     if field(sent, "State").fields().next().is_some() {
         return Err(Refusal::Rejected("CA Provider State is read-only".to_owned()));
     }

@@ -12,5 +12,5 @@ pub(crate) const METHODS: &[Method] = methods! {
     "ConnectCA.ConfigurationSet" ["Config"] => ca::configure,
     "ConnectCA.Sign" ["CSR"] => sign::sign,
     "AutoEncrypt.Sign" ["CSR"] => sign::auto_encrypt,
-    "AutoConfig.InitialConfiguration" [] => auto_config::introduce,
+    "AutoConfig.InitialConfiguration" [whole] => auto_config::introduce,
 };

@@ -1,7 +1,6 @@
 //! Signs for services and for agents. The node decides, by the same rules as for our own agents.
 
-use quorate_archive::structs::{field, time_bytes};
-use quorate_base::msgpack::Value;
+use quorate_archive::structs::time_bytes;
 use quorate_ca::{Certificate, Requested, Subject};
 use quorate_protocol::{Applicant, CertificateNames, Consistency, LocalKey, Refusal, calls};
 use quorate_state::{Index, Operation, Response};
@@ -45,8 +44,8 @@ pub(super) fn ns(ms: u64) -> i64 {
     ms.saturating_mul(1_000_000).try_into().unwrap_or(i64::MAX)
 }
 
-pub(super) async fn sign(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let (subject, requested) = read_request(context, &field(arguments, "CSR").text())?;
+pub(super) async fn sign(context: &Context, pem: String) -> Outcome {
+    let (subject, requested) = read_request(context, &pem)?;
     let chain = match &subject {
         Subject::Service(service) => sign_leaf(context, service.clone(), requested).await?,
         Subject::Agent(node) => context.send(calls::sign_agent(applicant(node, requested))).await?.certificate,
@@ -55,13 +54,13 @@ pub(super) async fn sign(context: &Context, arguments: &Value<'_>) -> Outcome {
 }
 
 /// An agent's first certificate, with all that it needs to verify the servers.
-pub(super) async fn auto_encrypt(context: &Context, arguments: &Value<'_>) -> Outcome {
+pub(super) async fn auto_encrypt(context: &Context, pem: String) -> Outcome {
     if !context.internals().accepts_tokens_for_certificates() {
         return Err(Refusal::Rejected(
             "a token is not enough for a certificate here; set auto_encrypt.allow_tls".to_owned(),
         ));
     }
-    let applicant = newcomer(context, &field(arguments, "CSR").text())?;
+    let applicant = newcomer(context, &pem)?;
     let subject = Subject::Agent(applicant.names.node.clone());
     let roots = Roots::ask(&context.without_wait()).await?;
     let issued = Issued::new(context, context.send(calls::sign_agent(applicant)).await?.certificate).await?;

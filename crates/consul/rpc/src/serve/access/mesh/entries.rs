@@ -10,11 +10,11 @@ use quorate_state::Index;
 use super::requests::{ask, change};
 use crate::fields::{Binary, Encode, Encoded, Fields};
 use crate::request::check_nested;
+use crate::serve::arguments::only_fields;
 use crate::serve::context::{Context, Outcome, Output};
-use crate::serve::method::only_fields;
 
-pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let query = ConfigQuery::Entry { kind: field(arguments, "Kind").text(), name: field(arguments, "Name").text() };
+pub(super) async fn get(context: &Context, kind: String, name: String) -> Outcome {
+    let query = ConfigQuery::Entry { kind, name };
     let show = |json: &str, meta: Fields| {
         let (kind, entry) = remote::pack_entries(json)?.pop().unwrap_or_default();
         Ok(nested(&[&kind, &Encoded(&entry), &meta]))
@@ -22,9 +22,8 @@ pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
     ask(context, query, Box::new(show)).await
 }
 
-pub(super) async fn list(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let kind = field(arguments, "Kind").text();
-    let query = ConfigQuery::Entries { kind: kind.clone(), filter: field(arguments, "Filter").text() };
+pub(super) async fn list(context: &Context, kind: String, filter: String) -> Outcome {
+    let query = ConfigQuery::Entries { kind: kind.clone(), filter };
     let show = move |json: &str, meta: Fields| {
         let packed = remote::pack_entries(json)?;
         let entries = Vec::from_iter(packed.iter().map(|(_, entry)| Encoded(entry)));
@@ -69,7 +68,7 @@ async fn write(
         check_nested(field(&arguments, "Entry").bytes())?;
         let (entry, index) = remote::sent_entry(&kind, field(&arguments, "Entry"))?;
         let cas = field(&arguments, "Op").bytes().ends_with(b"-cas").then_some(index);
-        Ok::<_, Refusal>((outer.with_options(&arguments), request(entry, cas)))
+        Ok::<_, Refusal>((outer.with_options(&arguments)?, request(entry, cas)))
     });
     let (context, request) = decoded.await??;
     Ok(change(&context, request).await?.is_done)

@@ -7,26 +7,24 @@ mod intentions;
 mod requests;
 mod unserved;
 
+use self::derived::Chain;
 pub(crate) use self::intentions::list as list_intentions;
 pub(crate) use self::requests::show_answer;
 use crate::serve::method::{Method, methods};
 
 pub(crate) const METHODS: &[Method] = methods! {
     "ConfigEntry.Get" ["Kind", "Name"] => entries::get,
-    "ConfigEntry.List" ["Kind", "Name"] => entries::list,
-    "ConfigEntry.Apply" [] => entries::apply,
-    "ConfigEntry.Delete" [] => entries::delete,
+    "ConfigEntry.List" ["Kind", "Filter"] and ["Name"] => entries::list,
+    "ConfigEntry.Apply" [whole] => entries::apply,
+    "ConfigEntry.Delete" [whole] => entries::delete,
     "ConfigEntry.ResolveServiceConfig" ["Name", "Mode", "MeshGateway", "UpstreamIDs"] => derived::defaults,
-    "DiscoveryChain.Get" [
-        "Name", "EvaluateInDatacenter", "EvaluateInNamespace", "EvaluateInPartition",
-        "OverrideMeshGateway", "OverrideProtocol", "OverrideConnectTimeout"
-    ] => derived::chain,
+    "DiscoveryChain.Get" [Chain] => derived::chain,
     "Intention.Get" ["IntentionID", "Exact"] => intentions::get,
     "Intention.Match" ["Match"] => intentions::matches,
     "Intention.Check" ["Check"] => intentions::check,
     "Intention.Apply" ["Op", "Intention"] => intentions::apply,
     "Internal.GatewayIntentions" ["Match"] => unserved::gateway_intentions,
-    "Internal.ServiceTopology" ["ServiceName", "ServiceKind"] => unserved::topology,
+    "Internal.ServiceTopology" ["ServiceName"] and ["ServiceKind"] => unserved::topology,
     "Internal.GatewayServiceDump" ["ServiceName"] => unserved::gateway_instances,
     "Catalog.GatewayServices" ["ServiceName"] => gateways::services,
     "Internal.IntentionUpstreams" ["ServiceName"] => gateways::upstreams,

@@ -1,7 +1,5 @@
 //! Sends the requests of this part to the node, whose answers are the API's JSON.
 
-use quorate_archive::structs::field;
-use quorate_base::msgpack::Value;
 use quorate_mesh::Outcome as Meaning;
 use quorate_protocol::{Answered, ConfigQuery, ConfigRequest, Configured, LONG_BYTES, Refusal, calls};
 use tracing::warn;
@@ -34,13 +32,4 @@ pub(super) async fn change(context: &Context, request: ConfigRequest) -> Result<
         warn!("config entry {}", quorate_base::printable::line(warning));
     }
     Ok(done)
-}
-
-/// Refuses a namespace or a partition in these fields, other than the default.
-pub(super) fn require_default(of: &Value<'_>, names: &[&str]) -> Result<(), Refusal> {
-    let is_other = |name: &&&str| !["", "default", "*"].contains(&&*field(of, name).text().to_lowercase());
-    match names.iter().find(is_other) {
-        Some(name) => Err(Refusal::Rejected(format!("Invalid {name}: Namespaces is a Consul Enterprise feature"))),
-        None => Ok(()),
-    }
 }
