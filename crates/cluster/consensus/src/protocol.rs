@@ -142,7 +142,6 @@ pub enum Payload {
 pub struct Entry {
     /// Its place in history.
     pub id: LogId,
-    /// Its content.
     pub payload: Payload,
 }
 

@@ -77,7 +77,7 @@ impl Settings {
 
     /// Like [`Self::of`], for a configuration that is about to be stored.
     pub fn of_new(config: &ServiceCaConfig) -> Result<Self, Error> {
-        // The reserved key stops the servers of 0.1.2.
+        // A client that reads the settings with `serde_json` would take this key for a directive.
         if quorate_json::value(&config.settings.exposed).is_ok_and(|given| quorate_json::has_reserved_key(&given)) {
             return Err(Error::Settings(format!("the key {:?} is reserved", quorate_json::RESERVED_KEY)));
         }

@@ -115,7 +115,7 @@ pub(crate) fn stored(text: &str) -> Value {
     quorate_json::value(text).unwrap_or_default()
 }
 
-/// Parses a request's body. It must not have the reserved key, which stops the servers of 0.1.2.
+/// Parses a request's body. It must not have the reserved key, which breaks clients that use `serde_json`.
 pub(crate) fn parse(json: &[u8]) -> Result<Value, InvalidEntry> {
     match json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json).trim_ascii_end() {
         [] => Err("EOF".into()),

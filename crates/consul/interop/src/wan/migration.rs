@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join_all, select_ok};
-use quorate_base::Host;
+use quorate_base::{Backoff, Host};
 use quorate_gossip::pool::Candidate;
 use quorate_gossip::{Gossip, NotAdmitted, Owner, Settings, StartError};
 use quorate_node::Wan;
@@ -28,8 +28,8 @@ const OBSERVE_INTERVAL: Duration = Duration::from_secs(2);
 /// The pause before a step is tried again. Other datacenters may be waiting for it.
 const RETRY: Duration = Duration::from_millis(200);
 
-/// The longest pause between two attempts to bring Consul's servers into the pool.
-const INTRODUCTION_PAUSE_MAX: Duration = Duration::from_secs(3);
+/// Between attempts to bring Consul's servers into the pool.
+const INTRODUCTION_BACKOFF: Backoff = Backoff::new(RETRY, Duration::from_secs(3)).gentle();
 
 /// Admits nobody.
 struct Closed;
@@ -116,13 +116,12 @@ impl MixedWan {
 
     /// Brings Consul's servers into the pool. It never gives up, since nobody else knows both them and the others.
     async fn introduce(&self, wan: &Wan, lan: &Gossip) {
-        let mut pause = RETRY;
+        let mut backoff = INTRODUCTION_BACKOFF;
         while let Err(problem) = self.try_to_introduce(wan, lan).await {
-            if pause == INTRODUCTION_PAUSE_MAX {
+            if backoff.is_at_max() {
                 tracing::error!(%problem, "other datacenters can't reach this one; run quorate migrate back again");
             }
-            sleep(pause).await;
-            pause = INTRODUCTION_PAUSE_MAX.min(pause + RETRY);
+            backoff.wait().await;
         }
     }
 

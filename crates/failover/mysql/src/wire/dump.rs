@@ -7,7 +7,6 @@ use quorate_mysql_wire::{END, OK};
 use super::{ANSWER_BYTES_MAX, check, unreadable};
 use crate::failure::Failure;
 
-/// The command.
 pub(crate) const BINLOG_DUMP: u8 = 0x12;
 
 /// Its arguments, for all events from the start of this file to the end of the last.

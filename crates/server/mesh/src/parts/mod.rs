@@ -104,7 +104,7 @@ fn decode<T: Schema>(tree: &Value) -> Result<(T::Wire, bool), InvalidEntry> {
 
 /// Why a tree of the right types is refused all the same.
 fn beyond_readers(tree: &Value) -> Option<String> {
-    // The key stops the agents of 0.1.2, and programs that use `serde_json` as that release did.
+    // A client that reads the tree with `serde_json` would take this key for a directive.
     if quorate_json::has_reserved_key(tree) {
         return Some(format!("the key {RESERVED_KEY:?} is reserved"));
     }

@@ -26,7 +26,6 @@ pub enum MigrationRequest {
     Unsupported,
 }
 
-/// The answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MigrationReply {
     /// The migration status, as the leader has just confirmed it.

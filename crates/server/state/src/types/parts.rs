@@ -61,7 +61,7 @@ pub struct Part<T>(Option<Arc<PartContent<T>>>);
 pub struct PartContent<T> {
     /// The fields that a server acts on.
     pub value: T,
-    /// The text, which never changes. Agents of 0.1.2 compare it with their own, byte for byte.
+    /// The text as it was written, which never changes.
     pub stored: Box<str>,
     /// The JSON for clients, if it differs from the text: in the usual spelling, and without the fields of a wrong type.
     pub shown: Option<Box<str>>,

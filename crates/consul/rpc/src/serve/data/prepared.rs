@@ -14,6 +14,7 @@ use crate::serve::arguments::{arguments, only_stored};
 use crate::serve::context::{Context, Outcome, Output, Source};
 
 arguments! {
+    #[derive(Default)]
     pub(super) open struct Execution {
         name: Box<str> = "QueryIDOrName",
         limit: u64 = "Limit",
@@ -51,9 +52,10 @@ pub(super) async fn execute(context: &Context, wanted: Execution) -> Outcome {
 }
 
 /// Runs the query of a different datacenter that is failing over.
-pub(super) async fn execute_remote(context: &Context, sent: &Value<'_>, wanted: Execution) -> Outcome {
+pub(super) async fn execute_remote(context: &Context, sent: &Value<'_>, limit: u64, only_mesh: bool) -> Outcome {
     let mut query = read(sent, Uuid::nil())?;
     let runner = Caller::with_token(&std::mem::take(&mut query.token).exposed).or_else(|| context.caller().clone());
+    let wanted = Execution { limit, only_mesh, ..Execution::default() };
     let call = calls::execute_remotely(query, execution(wanted).for_remote().into(), context.consistency());
     results::encode(context, context.by(runner).send(call).await?).await
 }

@@ -3,12 +3,13 @@
 use std::io;
 use std::time::Duration;
 
+use quorate_base::Follower;
 use quorate_ca::{Certificate, active_root};
 use quorate_protocol::{Grant, Wait};
 use quorate_state::Secret;
 use tokio::time::sleep;
 
-use super::{Enrolment, files};
+use super::{BACKOFF, Enrolment, files};
 use crate::certificates::identities::{Identities, IdentityRequest};
 
 /// How long to wait for new roots before looking again.
@@ -38,16 +39,18 @@ impl Enrolment {
     pub(super) async fn root_replaced(&self, identities: &Identities) {
         let kept = self.service_certificate().and_then(|_| files::read(&*self.host.disk, &self.files.roots()).ok()?);
         let Some(kept) = kept else { return std::future::pending().await };
-        let mut wait = None;
+        let mut follower = Follower::new(ROOTS_PAUSE, BACKOFF, self.host.random.clone());
+        sleep(ROOTS_PAUSE).await;
         loop {
-            sleep(ROOTS_PAUSE).await;
+            let wait = follower.seen().map(|seen| Wait { seen, at_most: ROOTS_WAIT });
             let request = IdentityRequest { datacenter: "".into(), client: None, wait };
-            let Ok((known, _)) = identities.roots(request).await else { continue };
+            let known = identities.roots(request).await.ok().map(|(known, _)| known);
+            let active = known.as_ref().and_then(|known| active_root(&known.roots.roots));
             // A grant has the active root first. Key ids are no guide: with an external CA they may never match.
-            if active_root(&known.roots.roots).is_some_and(|root| !kept.exposed.starts_with(root.certificate.trim())) {
+            if active.is_some_and(|root| !kept.exposed.starts_with(root.certificate.trim())) {
                 return sleep(Duration::from_millis(self.host.random.below(ROTATION_SPREAD_MS))).await;
             }
-            wait = Some(Wait { seen: known.index, at_most: ROOTS_WAIT });
+            follower.advance(known.map(|known| known.index)).await;
         }
     }
 

@@ -133,7 +133,6 @@ impl Handle {
     }
 }
 
-/// The parts.
 impl Handle {
     /// Who may do what.
     pub fn acl(&self) -> &Arc<Acl> {

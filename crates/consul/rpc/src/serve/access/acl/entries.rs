@@ -51,7 +51,8 @@ pub(super) fn sent(kind: Kind, entry: &Value<'_>, invalid: &str) -> Result<AclEn
     match kind {
         Kind::Token => only_stored(entry, Token::has, &["Hash", "Type", "Rules", "ExpirationTTL"]),
         Kind::Policy => only_stored(entry, Policy::has, &["Hash"]),
-        Kind::Role => only_stored(entry, Role::has, &["Hash"]),
+        // A role shares the table of links with tokens, but can't have roles.
+        Kind::Role => only_stored(entry, |name| name != b"Roles" && Role::has(name), &["Hash"]),
         Kind::AuthMethod => only_stored(entry, AuthMethod::has, &["Hash"]),
         Kind::BindingRule => only_stored(entry, BindingRule::has, &["Hash"]),
     }?;
@@ -76,4 +77,17 @@ fn with_id<'a>(of: &Value<'a>, name: &'static str) -> Option<Value<'a>> {
 /// The id by which an entry of this kind is looked up.
 pub(super) fn id(text: &str, kind: &str) -> Result<Uuid, Refusal> {
     quorate_protocol::AclQuery::parse_id(text, kind).map_err(Refusal::rejected)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_token_may_have_roles() {
+        let link = Value::Map(vec![(Value::Bytes(b"Name"), Value::Bytes(b"web"))]);
+        let entry = with_field(&Value::Nil, "Roles", Value::List(vec![link]));
+        assert!(sent(Kind::Token, &entry, "").is_ok());
+        assert!(matches!(sent(Kind::Role, &entry, ""), Err(Refusal::UnknownField(name)) if name == "Roles"));
+    }
 }
