@@ -238,7 +238,7 @@ def binary() -> pathlib.Path:
     if given:
         return pathlib.Path(given)
     # With the features of the whole workspace, so that what `cargo test --workspace` has built is used again.
-    build = ["cargo", "build", "--quiet", "--workspace", "--example=member"]
+    build = ["cargo", "build", "--quiet", "--profile=test", "--workspace", "--example=member"]
     subprocess.run(build, cwd=CHECKOUT, check=True)
     path = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", CHECKOUT / "target")) / "debug/examples/member"
     os.environ["MEMBER_BIN"] = str(path)
