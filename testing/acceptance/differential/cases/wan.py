@@ -40,6 +40,23 @@ def register(at: Pair, datacenter: str, node: str = "far", status: str = "passin
 
 
 @case
+def snapshots(both: Both) -> None:
+    """It comes first, because a restore can deadlock Consul 1.13 once an agent has subscribed to a service there."""
+    with federated(both, OPEN) as at:
+        at["s1"].put("/v1/kv/a", "stays")
+        for name, option in zip(CALLERS, ("", "&stale")):
+            at["s3"].put("/v1/kv/a", f"saved by {name}")
+            archives = at[name].get(f"/v1/snapshot?dc=dc3{option}", opaque=True).bodies()
+            at["s3"].put("/v1/kv/a", "changed")
+            at[name].put("/v1/snapshot?dc=dc3", "garbage", opaque=True)
+            at[name].put_each("/v1/snapshot?dc=dc3", archives)
+            for agent in at.asked.values():
+                agent.forget_indices()
+            for datacenter in ("dc1", "dc3"):
+                at[name].get(f"/v1/kv/a?dc={datacenter}")
+
+
+@case
 def the_pool(both: Both) -> None:
     with federated(both, OPEN) as at:
         for name in ("s1", "s2", "c1"):
@@ -310,19 +327,3 @@ def what_leaders_compute_now_and_then(both: Both) -> None:
         for name in ("s1", "c2"):
             at[name].get("/v1/internal/federation-states", until=lambda states: len(states) == 3, select=fields("Datacenter"))
             at[name].get("/v1/internal/federation-state/dc3?dc=dc2", shape=True)
-
-
-@case
-def snapshots(both: Both) -> None:
-    with federated(both, OPEN) as at:
-        at["s1"].put("/v1/kv/a", "stays")
-        for name, option in zip(CALLERS, ("", "&stale")):
-            at["s3"].put("/v1/kv/a", f"saved by {name}")
-            archives = at[name].get(f"/v1/snapshot?dc=dc3{option}", opaque=True).bodies()
-            at["s3"].put("/v1/kv/a", "changed")
-            at[name].put("/v1/snapshot?dc=dc3", "garbage", opaque=True)
-            at[name].put_each("/v1/snapshot?dc=dc3", archives)
-            for agent in at.asked.values():
-                agent.forget_indices()
-            for datacenter in ("dc1", "dc3"):
-                at[name].get(f"/v1/kv/a?dc={datacenter}")
