@@ -7,6 +7,7 @@ use futures_util::future::{join_all, join3};
 use quorate_doctor::{Build, Evidence, Examined, Gap, Leadership, Node, Role};
 use quorate_protocol::tags::{is_server, quorate_build};
 use quorate_protocol::{Caller, NodeId, Status, UpgradeStage};
+use quorate_state::FORMAT_BASELINE;
 
 use super::Doctor;
 use super::direct::SERVERS_MAX;
@@ -68,7 +69,8 @@ impl Doctor {
 
     fn pending_format(&self, status: &Status) -> Option<u8> {
         let upgrade = upgrade_of(&self.local, &self.store, &self.role, self.gossip.as_ref(), &status.servers);
-        (upgrade.stage() == UpgradeStage::Pending).then(|| upgrade.newest())
+        // Before the baseline, the leader is about to choose a format by itself.
+        (upgrade.active >= FORMAT_BASELINE && upgrade.stage() == UpgradeStage::Pending).then(|| upgrade.newest())
     }
 }
 
