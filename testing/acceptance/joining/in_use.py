@@ -68,6 +68,8 @@ def an_open_cluster_is_secured_with_one_restart_a_host(world: World) -> None:
         restart(other, for_clients)
         until("only the stranger is missing", lambda: first.get("/v1/operator/cluster")["Behind"] == ["i6"])
         assert "i6" in first.quorate("cluster", "status")
+    # A client agent may be relaying a write through the stranger at the moment when that is cut off. A server doesn't.
+    with application(servers[1], "", lock="fourth"):
         first.quorate("cluster", "remove", "i6")
         until_closed(first)
         until("the stranger is gone", lambda: "i6" not in alive(first))
