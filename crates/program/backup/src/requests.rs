@@ -25,6 +25,17 @@ const ANSWER_BYTES_MAX: usize = 8 << 20;
 /// The pauses before the second and the third try. S3 answers a few requests with 500 or 503 even when it is healthy.
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(1)];
 
+/// What AWS's SDKs retry whatever the status is.
+const TRANSIENT_CODES: [&str; 7] = [
+    "BandwidthLimitExceeded",
+    "InternalError",
+    "PriorRequestNotComplete",
+    "RequestTimeout",
+    "RequestTimeoutException",
+    "SlowDown",
+    "Throttling",
+];
+
 /// How a request proves who sends it.
 pub(crate) enum Authorization {
     Aws {
@@ -69,10 +80,9 @@ impl Requests {
     }
 
     async fn with_retries(&self, request: Request<Bytes>) -> Result<Response<Bytes>> {
-        let is_transient = |status: StatusCode| matches!(status.as_u16(), 408 | 429 | 500 | 502..=504);
         for pause in RETRY_PAUSES {
             match self.once(request.clone()).await {
-                Ok(response) if !is_transient(response.status()) => return Ok(response),
+                Ok(response) if !is_transient(&response) => return Ok(response),
                 _ => tokio::time::sleep(pause).await,
             }
         }
@@ -92,6 +102,17 @@ impl Requests {
             Authorization::Anonymous => {}
         }
         Ok(self.client.send(request, REQUEST_TIMEOUT, ANSWER_BYTES_MAX).await?)
+    }
+}
+
+/// Whether a request may succeed if it is sent again. S3 reports some such errors with the status 400, and those of a
+/// long operation after it has sent 200.
+fn is_transient(answer: &Response<Bytes>) -> bool {
+    let error = || Element::parse(answer.body()).ok().filter(|root| root.name == "Error");
+    match answer.status().as_u16() {
+        408 | 429 | 500 | 502..=504 => true,
+        200 => error().is_some(),
+        _ => error().is_some_and(|error| error.text_of("Code").is_some_and(|code| TRANSIENT_CODES.contains(&code))),
     }
 }
 
@@ -120,6 +141,19 @@ pub(crate) fn document(answer: &Response<Bytes>, root: &str) -> Result<Element> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn errors_that_pass_are_known_by_their_code() {
+        let is_retried = |status: u16, body: &str| {
+            is_transient(&Response::builder().status(status).body(body.to_owned().into()).unwrap())
+        };
+        let error = |code: &str| format!("<Error><Code>{code}</Code></Error>");
+        assert!(is_retried(400, &error("RequestTimeout")));
+        assert!(is_retried(200, &format!("  \n<?xml version=\"1.0\"?>{}", error("InternalError"))));
+        assert!(is_retried(503, ""));
+        assert!(!is_retried(400, &error("InvalidDigest")) && !is_retried(403, &error("AccessDenied")));
+        assert!(!is_retried(200, "") && !is_retried(200, "<ListBucketResult><Key>Error</Key></ListBucketResult>"));
+    }
 
     #[test]
     fn an_error_after_the_status_200_is_an_error() {
