@@ -107,6 +107,24 @@ async fn a_stream_has_a_snapshot_then_changes_and_ends_with_the_server() {
 }
 
 #[tokio::test]
+async fn an_event_source_gets_a_passing_error_as_an_event() {
+    let running = start(settings()).await;
+    let answer = async |query: &str, accepted: &str| {
+        let mut socket = TcpStream::connect(running.address).await.unwrap();
+        let request = format!("GET /v1/changes?{query} HTTP/1.0\r\nAccept: {accepted}\r\n\r\n");
+        socket.write_all(request.as_bytes()).await.unwrap();
+        let mut stream = Stream(BufReader::new(socket));
+        (stream.block().await, stream)
+    };
+    let (head, mut stream) = answer("prefix=a/&dc=away", "text/event-stream").await;
+    assert!(head.contains(" 200 OK") && head.contains("text/event-stream"), "{head}");
+    assert_eq!(stream.event("end").await.data["Status"], 500);
+    assert!(answer("prefix=a/&dc=away", "*/*").await.0.contains(" 500 "));
+    // Asking again would not help.
+    assert!(answer("prefix=a/&near=x", "text/event-stream").await.0.contains(" 400 "));
+}
+
+#[tokio::test]
 async fn an_open_stream_outlasts_a_limit() {
     const KEEP_ALIVE: &str = ": keep-alive\n";
     let running = start(Settings { parked_queries_max: 1, ..settings() }).await;

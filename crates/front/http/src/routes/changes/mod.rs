@@ -10,7 +10,7 @@ mod subscriber;
 
 use std::sync::Arc;
 
-use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
+use hyper::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
 use quorate_api::changes::EVENT_STREAM;
 use quorate_protocol::Served;
 
@@ -19,7 +19,19 @@ use crate::call::Call;
 use crate::options::Options;
 use crate::reply::{self, Body, Outcome, Refused, Reply};
 
-pub(super) async fn get(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn get(call: Call) -> Result<Outcome, Refused> {
+    // An `EventSource` asks for this type. It reconnects when a stream ends, but never after a status other than 200.
+    let accepted = call.head.headers.get(ACCEPT);
+    let is_event_source = accepted.is_some_and(|value| value.as_bytes().starts_with(EVENT_STREAM.as_bytes()));
+    match open(call).await {
+        Err(refused) if is_event_source && matches!(refused.status.as_u16(), 429 | 500 | 503) => {
+            Ok(Outcome::Ready(event_stream(Body::Whole(events::end(refused).into()))))
+        }
+        outcome => outcome,
+    }
+}
+
+async fn open(mut call: Call) -> Result<Outcome, Refused> {
     let (subscription, memory_bytes) = request::subscription(&call)?;
     let options = request::freshness(&call)?;
     let consistency = options.consistency_word();
@@ -50,10 +62,15 @@ pub(super) async fn get(mut call: Call) -> Result<Outcome, Refused> {
 }
 
 fn with_headers(first: &Delivery, consistency: &'static str, body: Body) -> Reply {
-    let mut reply = Reply::new(body);
+    let mut reply = event_stream(body);
     reply::show_freshness(&mut reply, first.cursor.index, first.freshness);
+    reply.headers_mut().insert(reply::EFFECTIVE_CONSISTENCY, HeaderValue::from_static(consistency));
+    reply
+}
+
+fn event_stream(body: Body) -> Reply {
+    let mut reply = Reply::new(body);
     let headers = reply.headers_mut();
-    headers.insert(reply::EFFECTIVE_CONSISTENCY, HeaderValue::from_static(consistency));
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(EVENT_STREAM));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     // Otherwise nginx holds events back until its buffer is full.
