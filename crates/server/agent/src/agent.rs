@@ -263,13 +263,15 @@ impl Agent {
         self.kept(written).await
     }
 
-    /// Takes a report for a TTL check. When this returns, the report is written and survives a kill of the process.
+    /// Takes a report for a TTL check. When this returns, the report survives a kill of the process, unless the disk hangs.
     pub async fn update_ttl(&self, id: &str, status: CheckStatus, output: String) -> Result<(), AgentError> {
         let (updated, written) = self.act(|machine, now| {
             self.may_change_check(machine, id).and_then(|()| machine.update_ttl(now, id, status, output))
         });
+        // A client that waited for a hung disk would send no further report, and its healthy instance would drop out.
+        const WRITE_WAIT: std::time::Duration = std::time::Duration::from_millis(250);
         updated?;
-        self.kept(written).await
+        tokio::time::timeout(WRITE_WAIT, self.kept(written)).await.unwrap_or(Ok(()))
     }
 
     /// Turns maintenance mode of a service on, with a reason, or off, with none.

@@ -52,6 +52,26 @@ async fn the_catalog_follows_the_agent() {
 }
 
 #[tokio::test]
+async fn reports_are_taken_while_the_disk_hangs() {
+    let catalog = Memory::default();
+    let disk = disk();
+    let agent = start(&disk, &catalog, Vec::new(), Vec::new());
+    agent.register_check(check(r#"{"Name":"ttl","TTL":"1h"}"#)).await.unwrap();
+    // Every operation waits until the sender is dropped.
+    let (_hanging, released) = std::sync::mpsc::channel::<()>();
+    let released = std::sync::Mutex::new(released);
+    disk.set_hook(move |_, _| {
+        let _ = released.lock().map(|released| released.recv());
+        Ok(())
+    });
+    for status in [Passing, Warning] {
+        let reported = tokio::time::timeout(TIMEOUT, agent.update_ttl("ttl", status, String::new())).await;
+        reported.expect("it doesn't wait for the disk").unwrap();
+        catalog.until("it is reported", |held| Memory::status(held, "ttl") == Some(status)).await;
+    }
+}
+
+#[tokio::test]
 async fn an_alias_of_another_node_follows_it() {
     let catalog = Memory::default();
     let agent = start(&disk(), &catalog, Vec::new(), Vec::new());
