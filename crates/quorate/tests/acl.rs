@@ -114,6 +114,29 @@ fn a_client_agent_with_laxer_acls_opens_nothing() {
 }
 
 #[test]
+fn an_instance_fails_even_if_its_token_was_deleted() {
+    let agent = Agent::start_in_memory(&[&configuration(""), "-node=host"]);
+    let of_node = token(&agent, "node", r#"node "host" { policy = "write" } service_prefix "" { policy = "read" }"#);
+    manage(&agent, "PUT", "/v1/agent/token/agent", json!({ "Token": of_node }));
+    let owner = token(&agent, "web", r#"service "web" { policy = "write" }"#);
+    let service = json!({ "Name": "web", "Check": { "CheckID": "ttl", "TTL": "1h", "Status": "passing" } });
+    assert_eq!(ask(&agent, &owner, "PUT", "/v1/agent/service/register", &service.to_string()).0, 200);
+    let status = || manage(&agent, "GET", "/v1/health/checks/web", Value::Null)[0]["Status"].clone();
+    wait_until("it is in the catalog", || status() == "passing");
+    let own: Value = quorate_json::from_str(&ask(&agent, &owner, "GET", "/v1/acl/token/self", "").1).unwrap();
+    manage(&agent, "DELETE", &format!("/v1/acl/token/{}", own["AccessorID"].as_str().unwrap()), Value::Null);
+
+    manage(&agent, "PUT", "/v1/agent/check/fail/ttl", Value::Null);
+    wait_until("the catalog has the failure", || status() == "critical");
+    // The node's token can't bring it back, or give it a further check.
+    for (id, status) in [("ttl", "passing"), ("ttl", "warning"), ("new", "critical")] {
+        let check = json!({ "CheckID": id, "Name": id, "ServiceID": "web", "Status": status });
+        let body = json!({ "Node": "host", "SkipNodeUpdate": true, "Check": check });
+        assert_eq!(ask(&agent, &of_node, "PUT", "/v1/catalog/register", &body.to_string()).0, 403, "{id} {status}");
+    }
+}
+
+#[test]
 fn a_new_default_token_applies_to_the_next_event_of_a_stream() {
     let agent = Agent::start_in_memory(&[&configuration("")]);
     let narrow = token(&agent, "narrow", r#"key "app/open" { policy = "read" }"#);

@@ -12,7 +12,7 @@ use quorate_node::{AgentToken, Handle, OwnershipError};
 use quorate_protocol::{
     Answered, Ask, Caller, Consistency, Denial, NodeEntries, Permissions, ProposeError, Query, Refusal, Wait, calls,
 };
-use quorate_state::{CheckStatus, Index, MEMBERSHIP_CHECK, Node, Operation, Response, Secret};
+use quorate_state::{Check, CheckStatus, Index, MEMBERSHIP_CHECK, Node, Operation, Response, Secret};
 use tokio::sync::watch;
 
 use crate::definition::{Alias, Source};
@@ -175,11 +175,15 @@ impl Catalog for NodeCatalog {
             Writer::Owner(token, source) => self.owner(token, *source),
             Writer::FormerOwner(token) => self.caller(token, AgentToken::Agent),
         };
-        let second_try = (matches!(writer, Writer::FormerOwner(_)) && caller != agent).then(|| operation.clone());
+        let is_removal = matches!(writer, Writer::FormerOwner(_));
+        let second_try = ((is_removal || reports_failure(step)) && caller != agent).then(|| operation.clone());
         Box::pin(async move {
-            match (catalog.propose(caller, operation).await, second_try) {
-                (Outcome::Denied(_), Some(operation)) => catalog.propose(agent, operation).await,
-                (outcome, _) => outcome,
+            let outcome = catalog.propose(caller, operation).await;
+            let (Outcome::Denied(_), Some(operation)) = (&outcome, second_try) else { return outcome };
+            match catalog.propose(agent, operation).await {
+                // The operator needs to know what the owner's token lacks.
+                Outcome::Denied(_) | Outcome::Refused(_) if !is_removal => outcome,
+                second => second,
             }
         })
     }
@@ -257,4 +261,10 @@ impl Catalog for NodeCatalog {
             })
         })
     }
+}
+
+/// Whether a write only says that instances have failed. That must not depend on their tokens, which may be gone.
+fn reports_failure(step: &Step) -> bool {
+    let is_failure = |check: &Check| check.status == CheckStatus::Critical && !check.service_id.is_empty();
+    matches!(step, Step::Register(it) if it.service.is_none() && it.checks.iter().all(is_failure))
 }

@@ -13,8 +13,9 @@ use quorate_protocol::{
     Access, AclQuery, ConfigQuery, DefaultPolicy, Need, Permissions, Pull, Query, Refusal, Resource, SummaryQuery,
 };
 use quorate_state::{
-    ANONYMOUS_TOKEN, CatalogVerb, Check, Deregistration, Feed, Key, KeyOperation, KeyVerb, MESH_GATEWAY, Node,
-    Operation, PreparedQuery, Registration, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation, Witness,
+    ANONYMOUS_TOKEN, CatalogVerb, Check, CheckStatus, Deregistration, Feed, Key, KeyOperation, KeyVerb, MESH_GATEWAY,
+    Node, Operation, PreparedQuery, Registration, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
+    Witness,
 };
 use uuid::Uuid;
 
@@ -414,11 +415,19 @@ impl<'a> Needs<'a> {
             if check.service_id.is_empty() {
                 self.node(&node.name)?;
             } else if let Some(owner) = self.state.service_on(&node.name, &check.service_id).filter(|_| !is_with_it) {
-                self.permissions.require(Resource::Service, Write, &owner.name)?;
+                let by_owner = self.permissions.require(Resource::Service, Write, &owner.name);
+                by_owner
+                    .or_else(|refusal| if self.node_may_fail(&node.name, check) { Ok(()) } else { Err(refusal) })?;
             }
             self.replaced_check(&node.name, check)?;
         }
         Ok(())
+    }
+
+    /// Whoever may write a node may remove its instances, and so may also report that one of their checks has failed.
+    fn node_may_fail(&self, node: &str, check: &Check) -> bool {
+        let exists = self.state.check(node, &check.id).is_some_and(|old| old.service_id == check.service_id);
+        check.status == CheckStatus::Critical && exists && self.node(node).is_ok()
     }
 
     fn deregister(&self, Deregistration { node, service_id, check_id }: &Deregistration) -> Decision {
