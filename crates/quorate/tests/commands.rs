@@ -284,7 +284,7 @@ fn a_command_whose_reader_is_gone_exits_cleanly() {
         assert_eq!((ended.status.code(), text(&ended.stderr).as_str()), (Some(1), said), "{line:?}");
     }
     for (line, code) in
-        [(&["kv"][..], 1), (&["nope"], 127), (&["kv", "get", "none"], 1), (&["lock", "zz", "exit 3"], 0)]
+        [(&["kv"][..], 1), (&["nope"], 127), (&["kv", "get", "none"], 1), (&["lock", "zz", "exit 3"], 2)]
     {
         for errors in [full(), closed()] {
             let ended = agent.spawn(line, Stdio::null(), errors).wait().unwrap();

@@ -1,12 +1,83 @@
 //! `quorate lock`: how locks are acquired, lost and released, and how its flags are parsed.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use crate::running::commands::{run, text};
 use crate::running::{Agent, QUORATE, Scratch, lines_up_to, runs, signal, wait_until};
 use nix::sys::signal::Signal;
+
+const LOST: &str = "The lock was lost, so the command was ended\n";
+
+#[test]
+fn each_holder_gets_a_higher_fencing_token() {
+    let agent = Agent::start_in_memory(&[]);
+    for holders in ["-n=1", "-n=2"] {
+        let token = || agent.tell(&["lock", holders, "job", "echo $QUORATE_FENCING_TOKEN"], b"").trim().parse::<u64>();
+        assert!(token().unwrap() < token().unwrap(), "{holders}");
+    }
+}
+
+/// Passes connections on to the agent until it is told to go silent.
+fn relay_to(agent: &str, is_cut: &Arc<AtomicBool>) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let agent = agent.to_owned();
+    let is_cut = is_cut.clone();
+    std::thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let Ok(server) = TcpStream::connect(&agent) else { return };
+            for (mut from, mut to) in [(client.try_clone().unwrap(), server.try_clone().unwrap()), (server, client)] {
+                let is_cut = is_cut.clone();
+                std::thread::spawn(move || {
+                    let mut bytes = [0; 4096];
+                    while let Ok(length @ 1..) = from.read(&mut bytes) {
+                        let _ = is_cut.load(Relaxed) || to.write_all(&bytes[..length]).is_ok();
+                    }
+                });
+            }
+        }
+    });
+    address
+}
+
+#[test]
+fn the_next_holder_starts_only_after_one_that_is_cut_off_has_stopped() {
+    let scratch = Scratch::new("lock-cut-off");
+    let agent = Agent::start_in_memory(&[]);
+    let is_cut = Arc::new(AtomicBool::new(false));
+    let relay = format!("-http-addr={}", relay_to(agent.address(), &is_cut));
+    let stubborn = |name| format!("trap '' TERM; echo $$ >>{}; while :; do sleep 0.1; done", scratch.path(name));
+    let spawn = |arguments: &[&str]| agent.spawn(&[&["lock"], arguments].concat(), Stdio::null(), Stdio::null());
+    let kinds = [("-n=1", "lock"), ("-n=2", "semaphore")];
+    let mut holders = Vec::from(kinds.map(|(limit, name)| spawn(&[limit, &relay, name, &stubborn(name)])));
+    let processes = kinds.map(|(_, name)| scratch.lines(name, 1).remove(0));
+    let keys = agent.tell(&["kv", "get", "-recurse", "-detailed", ""], b"");
+    holders.push(spawn(&["-n=2", "semaphore", &stubborn("other")]));
+    scratch.lines("other", 1);
+
+    // At worst, the sessions end at the moment of the cut.
+    is_cut.store(true, Relaxed);
+    for session in keys.lines().filter_map(|line| line.strip_prefix("Session")).map(str::trim).filter(|id| *id != "-") {
+        let mut stream = TcpStream::connect(agent.address()).unwrap();
+        write!(stream, "PUT /v1/session/destroy/{session} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+            .unwrap();
+        assert!(std::io::read_to_string(stream).unwrap().starts_with("HTTP/1.1 200"));
+    }
+    let next = kinds.iter().zip(&processes).map(|((limit, name), last)| {
+        spawn(&[limit, "-timeout=28s", "-child-exit-code", name, &format!("! test -e /proc/{last}")])
+    });
+    let codes = Vec::from_iter(Vec::from_iter(next).iter_mut().map(|next| next.wait().unwrap().code()));
+    for mut holder in holders {
+        holder.kill().unwrap();
+        holder.wait().unwrap();
+    }
+    assert_eq!(codes, [Some(0), Some(0)]);
+}
 
 #[test]
 fn a_lock_ends_its_command_when_it_is_lost() {
@@ -32,8 +103,8 @@ fn a_lock_ends_its_command_when_it_is_lost() {
     agent.tell(&["kv", "delete", "job/.lock"], b"");
     mark("ended");
     let ended = holder.wait_with_output().unwrap();
-    // As in Consul, the exit code of the command counts.
-    assert_eq!((ended.status.code(), text(&ended.stderr).as_str()), (Some(0), ""));
+    // The command itself has exited with 0.
+    assert_eq!((ended.status.code(), text(&ended.stderr).as_str()), (Some(2), LOST));
     assert_eq!(agent.tell(&["kv", "get", "-keys", "job"], b""), "");
     assert_eq!(agent.tell(&["lock", "-n=2", "slots", "echo $CONSUL_LOCK_HELD"], b""), "true\n");
     assert_eq!(agent.tell(&["kv", "get", "-keys", "slots"], b""), "");
@@ -51,7 +122,7 @@ fn everything_that_a_command_started_ends_when_its_lock_is_lost() {
     let processes = scratch.lines("processes", 2);
     assert!(processes.iter().all(|process| runs(process)));
     agent.tell(&["kv", "delete", "job/.lock"], b"");
-    assert!(holder.wait().unwrap().success());
+    assert_eq!(holder.wait().unwrap().code(), Some(2));
     // What is killed last may take a moment to end.
     wait_until("the end of what the command started", || !processes.iter().any(|process| runs(process)));
 }
@@ -128,12 +199,14 @@ fn flags_are_parsed_as_in_consul() {
     }
     let said = "Error starting handler: exec: \"no_such_program\": executable file not found in $PATH\n";
     let nothing = ["-shell=false", "p", "no_such_program"];
-    assert_eq!(agent.outcome(&[&["lock"], &nothing[..]].concat()), (Some(0), String::new(), said.to_owned()));
-    let coded = agent.outcome(&[&["lock", "-child-exit-code"], &nothing[..]].concat());
-    assert_eq!(coded, (Some(2), String::new(), said.to_owned()));
+    for (flags, code) in
+        [(&["lock"][..], 2), (&["lock", "-child-exit-code"], 2), (&["lock", "-child-exit-code=false"], 0)]
+    {
+        assert_eq!(agent.outcome(&[flags, &nothing].concat()), (Some(code), String::new(), said.to_owned()));
+    }
     let said = "Error starting handler: fork/exec /nowhere/program: no such file or directory\n";
     let nowhere = agent.outcome(&["lock", "-shell=false", "p", "/nowhere/program"]);
-    assert_eq!(nowhere, (Some(0), String::new(), said.to_owned()));
+    assert_eq!(nowhere, (Some(2), String::new(), said.to_owned()));
 }
 
 /// Plays an agent at which every write succeeds, but the key is gone again at once, and nothing changes afterwards.
@@ -161,15 +234,15 @@ fn serve_a_lock_that_is_lost_at_once(agent: &TcpListener) {
 }
 
 #[test]
-fn a_lock_that_is_lost_at_once_ends_the_command() {
+fn a_lock_that_is_lost_at_once_runs_no_command() {
     let agent = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = agent.local_addr().unwrap().to_string();
     std::thread::spawn(move || serve_a_lock_that_is_lost_at_once(&agent));
     for holders in ["-n=1", "-n=2"] {
-        let arguments = ["lock", "-verbose", holders, "-http-addr", &address, "job", "sleep 20"];
+        let arguments = ["lock", holders, "-http-addr", &address, "job", "echo ran"];
         let output = Command::new(QUORATE).args(arguments).output().unwrap();
-        let printed = String::from_utf8_lossy(&output.stdout);
-        assert!(printed.contains("Lock lost, killing child"), "{holders}: {output:?}");
+        assert_eq!((output.status.code(), text(&output.stdout).as_str()), (Some(1), ""), "{holders}");
+        assert_eq!(text(&output.stderr), "Lock acquisition failed: the lock is no longer held\n");
     }
 }
 

@@ -307,11 +307,13 @@ WATCHES = [
 
 LOCKS = [
     case("lock {p}lock echo held"),
-    case("lock {p}lock 'echo $CONSUL_LOCK_HELD; exit 3'"),
+    # Consul reports success for a command that has failed.
+    case("lock {p}lock 'echo $CONSUL_LOCK_HELD; exit 3'", ours=(2, "true\n", "Error running handler: exit status 3\n")),
+    case("lock -child-exit-code=false {p}lock 'exit 3'"),
     case("lock -child-exit-code {p}lock 'exit 3'"),
     case("lock -child-exit-code {p}lock true"),
     case("lock -shell=false {p}lock echo '$HOME' two"),
-    case("lock -shell=false {p}lock /nowhere/program", errors=SAID),
+    case("lock -child-exit-code=false -shell=false {p}lock /nowhere/program", errors=SAID),
     case("lock -n=2 {p}semaphore echo held"),
     case("lock -try=10s {p}lock echo held"),
     case("lock -verbose {p}lock echo held"),

@@ -57,6 +57,14 @@ def at_the_end(side, process, child: int):
     return code, output, errors, "the child has ended" if not is_running(child) else "the child is still running"
 
 
+def after_the_loss(side, process, child: int):
+    """Consul reports success for a command that it has killed, and doesn't say why."""
+    code, output, errors, outcome = at_the_end(side, process, child)
+    lost = "The lock was lost, so the command was ended\n"
+    assert (code, lost in errors) == ((2, True) if side.program == "quorate" else (0, False)), (code, errors)
+    return output, errors.replace(lost, ""), outcome
+
+
 def lose(side, name: str) -> None:
     """Destroys the session that holds a lock."""
     session = side.ask("GET", f"/v1/kv/{side.prefix}{name}/.lock")[0]["Session"]
@@ -67,23 +75,21 @@ def lock_with_a_killed_session(side):
     """The session of a held lock is destroyed: `lock` ends its command and exits."""
     process, child = held(side, "killed")
     lose(side, "killed")
-    return at_the_end(side, process, child)
+    return after_the_loss(side, process, child)
 
 
 def lock_with_a_killed_session_and_exit_code(side):
-    """The same with -child-exit-code. Consul reports success for a command that it has killed."""
+    """The same with -child-exit-code."""
     process, child = held(side, "killed-code", "-verbose -child-exit-code")
     lose(side, "killed-code")
-    code, *rest = at_the_end(side, process, child)
-    assert code == (2 if side.program == "quorate" else 0), f"exit code {code}"
-    return rest
+    return after_the_loss(side, process, child)
 
 
 def lock_whose_key_is_deleted(side):
     """The lock is lost when its key is deleted, though the session still exists."""
     process, child = held(side, "deleted", "-verbose")
     side.ask("DELETE", f"/v1/kv/{side.prefix}deleted/.lock")
-    return at_the_end(side, process, child)
+    return after_the_loss(side, process, child)
 
 
 def lock_that_is_interrupted(side):

@@ -48,9 +48,9 @@ exits! {
     INTENTION_UNCHECKED = 2 for "intention check" => "The command failed. Standard error says why.";
     NO_INTENTIONS = 2 for "intention list" => "There are no intentions.";
     PAST_INCOMPLETE = 2 for "kv export", "kv get" => "With -as-of: the history lacks some keys. The others were printed.";
-    LOCK_WAS_HELD = 0 for "lock" => "The lock was acquired. Without -child-exit-code, that is all that this says.";
+    LOCK_WAS_HELD = 0 for "lock" => "The command has succeeded, or was ended by a signal to this program.";
     LOCK_FAILED = 1 for "lock" => "The lock could not be acquired or released.";
-    CHILD_FAILED = 2 for "lock" => "With -child-exit-code: the command failed, or was ended because the lock was lost.";
+    CHILD_FAILED = 2 for "lock" => "The command failed, or was ended because the lock was lost.";
     NO_MEMBERS = 2 for "members" => "No member matches.";
     MIGRATION_FINDING = 2 for "migrate check", "migrate host", "migrate host-back", "migrate rehearse", "migrate status" =>
         "Something needs attention. The output says what.";

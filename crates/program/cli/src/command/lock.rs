@@ -11,6 +11,7 @@
 
 mod acquiring;
 mod holding;
+mod lease;
 mod semaphore;
 
 use std::process::{ExitStatus, Stdio};
@@ -20,9 +21,12 @@ use std::time::Duration;
 use quorate_agent::run::{Guard, Running};
 use quorate_api::SessionCreate;
 use quorate_api::client::Client;
+use quorate_api::session::LockDelay;
+use quorate_base::duration::GoDuration;
 
 pub(super) use self::holding::Holding;
 use self::holding::HoldingError;
+use self::lease::{Lease, lock_delay};
 use super::output::{Failure, note, print, require, text};
 use super::session::{renew, ttl, while_it_lives};
 use crate::exit;
@@ -67,6 +71,7 @@ struct Job {
     script: Script,
     /// How long to wait for the lock; `None` waits forever.
     time_limit: Option<Duration>,
+    retries: u32,
 }
 
 impl Job {
@@ -81,21 +86,20 @@ impl Job {
         if wait.0 < 0 {
             return Err(Failure::new("Timeout must be positive"));
         }
-        if flags.monitor_retry < 0 {
-            return Err(Failure::new("Number for 'monitor-retry' must be >= 0"));
-        }
+        let retries = u32::try_from(flags.monitor_retry.min(u32::MAX.into()));
+        let retries = retries.map_err(|_| Failure::new("Number for 'monitor-retry' must be >= 0"))?;
         let words = flags.arguments.split_off(1);
         let typed = text(flags.arguments.remove(0))?;
         let prefix = cleaned(&typed);
         if prefix.is_empty() && flags.n > 1 {
             return Err(Failure::new("Lock setup failed: a semaphore needs a prefix for its keys"));
         }
-        // With an unset variable, the command would run under a different lock than its rivals.
+        // With an unset variable, the command would run under a different lock than its other copies.
         require(&typed, "Lock setup failed: the prefix is empty; for the key .lock, write /")?;
         let script = Script::new(words, flags.shell.unwrap_or(true));
         let client = flags.http.client().await?;
         let time_limit = (wait.0 > 0).then(|| wait.to_std());
-        Ok(Self { flags, client, prefix, script, time_limit })
+        Ok(Self { flags, client, prefix, script, time_limit, retries })
     }
 
     fn say(&self, line: impl AsRef<str>) {
@@ -111,7 +115,8 @@ impl Job {
             "" => format!("Consul lock at '{}'", self.prefix),
             name => name.to_owned(),
         };
-        let session = SessionCreate { name, ttl: ttl(), ..SessionCreate::default() };
+        let lock_delay = Some(LockDelay(GoDuration::from_ms(lock_delay(self.retries).as_millis() as u64)));
+        let session = SessionCreate { name, ttl: ttl(), lock_delay, ..SessionCreate::default() };
         self.client
             .session_create(&session)
             .await
@@ -135,19 +140,28 @@ impl Job {
                 Err(not_acquired())
             }
         };
-        if let Err(failure) = acquired {
-            let _ = while_it_lives(holding.give_up()).await;
-            return Err(failure);
-        }
-        let ended = self.run_child(&holding, shutdown).await;
+        let lease = match acquired {
+            Ok(lease) => lease,
+            Err(failure) => {
+                let _ = while_it_lives(holding.give_up()).await;
+                return Err(failure);
+            }
+        };
+        let ended = self.run_child(&holding, lease, shutdown).await;
         if let Some(problem) = &ended.problem {
             note(problem);
         }
         let given_back = while_it_lives(self.give_back(&holding)).await;
-        given_back.unwrap_or_else(|| Err(Failure::new("Lock release failed: the server does not answer")))?;
-        match ended.has_failed() && self.flags.child_exit_code.unwrap_or(false) {
-            true => Err(Failure::silent(exit::CHILD_FAILED)),
-            false => Ok(()),
+        let given_back =
+            given_back.unwrap_or_else(|| Err(Failure::new("Lock release failed: the server does not answer")));
+        let has_failed = ended.problem.is_some() && self.flags.child_exit_code.unwrap_or(true);
+        match ended.cause {
+            // It often can't be released then, and doesn't need to be.
+            Cause::LockLost => {
+                Err(Failure::with_code("The lock was lost, so the command was ended", exit::CHILD_FAILED))
+            }
+            Cause::Itself if has_failed => given_back.and(Err(Failure::silent(exit::CHILD_FAILED))),
+            Cause::Itself | Cause::Signal => given_back,
         }
     }
 
@@ -162,25 +176,31 @@ impl Job {
         }
     }
 
-    async fn run_child(&self, holding: &Holding<'_>, shutdown: &mut Shutdown) -> Ended {
+    async fn run_child(&self, holding: &Holding<'_>, lease: Lease, shutdown: &mut Shutdown) -> Ended {
         self.say("Starting handler");
         let stdin = if self.flags.pass_stdin.unwrap_or(false) { Stdio::inherit() } else { Stdio::null() };
         let mut command = self.script.command(stdin);
-        command.env("CONSUL_LOCK_HELD", "true");
+        command.env("CONSUL_LOCK_HELD", "true").env("QUORATE_FENCING_TOKEN", lease.fencing_token.to_string());
         match Running::start(command, Some(&Arc::new(Guard::default()))) {
-            Ok(child) => self.supervise(child, holding, shutdown).await,
+            Ok(child) => self.supervise(child, holding, lease, shutdown).await,
             Err(error) => Ended { cause: Cause::Itself, problem: Some(format!("Error starting handler: {error}")) },
         }
     }
 
     /// Waits until the command ends. Ends it if the lock is lost or this program is interrupted.
-    async fn supervise(&self, mut child: Running, holding: &Holding<'_>, shutdown: &mut Shutdown) -> Ended {
+    async fn supervise(
+        &self,
+        mut child: Running,
+        holding: &Holding<'_>,
+        lease: Lease,
+        shutdown: &mut Shutdown,
+    ) -> Ended {
         let cause = tokio::select! {
             status = child.wait() => {
                 self.say("Child terminated, releasing lock");
                 return Ended::new(Cause::Itself, status.ok());
             }
-            () = holding.lost(self.flags.monitor_retry) => {
+            () = holding.lost(lease, self.retries) => {
                 self.say("Lock lost, killing child");
                 Cause::LockLost
             }
@@ -229,13 +249,5 @@ impl Ended {
     fn new(cause: Cause, status: Option<ExitStatus>) -> Self {
         let problem = status.and_then(failure).map(|problem| format!("Error running handler: {problem}"));
         Self { cause, problem }
-    }
-
-    fn has_failed(&self) -> bool {
-        match self.cause {
-            Cause::Itself => self.problem.is_some(),
-            Cause::LockLost => true,
-            Cause::Signal => false,
-        }
     }
 }

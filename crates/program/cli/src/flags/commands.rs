@@ -241,10 +241,11 @@ pub(crate) struct KeyringFlags {
 
 #[derive(Debug, Args)]
 pub(crate) struct LockFlags {
-    /// Exit with code 2 if the command fails, or the lock is lost.
+    /// Exit with code 2 if the command fails; default true. A lost lock always gives that code.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) child_exit_code: Option<bool>,
-    /// How many failed checks of the lock to retry, one per second, before treating the lock as lost.
+    /// How many failed checks of the lock to retry, one per second, before treating the lock as lost. Each adds
+    /// a second to the lock delay, up to 60 s.
     #[arg(long, default_value = "3", value_parser = go_int, value_name = "NUMBER")]
     pub(crate) monitor_retry: i64,
     /// How many may hold the lock at the same time.

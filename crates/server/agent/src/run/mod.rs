@@ -42,7 +42,7 @@ pub use grpc::read_health_reply;
 pub use guard::{GUARD_COMMAND, Guard, guard_scripts};
 pub use http::{Sender, read_http_answer};
 pub use output::{Tail, output_pipe};
-pub use running::Running;
+pub use running::{GRACE, Running};
 
 /// Why a check got no answer to judge. The message becomes the check's output, so it is worded as Go words it.
 #[derive(Debug, thiserror::Error)]

@@ -15,7 +15,7 @@ use super::dial;
 use super::guard::{Guard, Guarded};
 
 /// How long a command may take to end after SIGTERM, before SIGKILL.
-const GRACE: Duration = Duration::from_secs(5);
+pub const GRACE: Duration = Duration::from_secs(5);
 
 /// How often to poll whether all of a command's processes have exited. Only a parent is notified of an exit.
 const LOOK_EVERY: Duration = Duration::from_millis(20);

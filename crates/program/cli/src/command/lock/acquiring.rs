@@ -1,33 +1,26 @@
-//! Acquires a lock or a slot of a semaphore, watches it, and releases it.
+//! Acquires a lock or a slot of a semaphore, and releases it.
 
-use std::time::Duration;
+use quorate_api::client::{Delete, PutCondition, Write};
 
-use quorate_api::KvPair;
-use quorate_api::client::{Delete, PutCondition, Query, Write};
-
-use super::holding::{Holding, HoldingError};
+use super::holding::{DELAYED_RETRY, Holding, HoldingError};
+use super::lease::Lease;
 use super::semaphore;
 
 /// The flags by which all clients recognize the key of a lock.
 const LOCK_FLAGS: u64 = 0x2ddc_cbc0_58a5_0c18;
 
-/// How long to wait before the next request to a server that failed.
-const RETRY: Duration = Duration::from_secs(1);
-
-/// How long to wait before the next try if a lock is free but its lock delay is not over.
-const DELAYED_RETRY: Duration = Duration::from_secs(1);
-
-/// How often the agent is probed, and how long it may take to answer. Together they are less than the lock delay, which
-/// begins when the others find the agent failed.
-const PROBE_INTERVAL: Duration = Duration::from_secs(4);
-const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
-
 impl Holding<'_> {
     /// Waits until the lock or slot is acquired.
-    pub(crate) async fn acquire(&self) -> Result<(), HoldingError> {
+    pub(crate) async fn acquire(&self) -> Result<Lease, HoldingError> {
         if self.limit > 1 {
-            return semaphore::acquire(self).await;
+            semaphore::acquire(self).await?
+        } else {
+            self.acquire_lock().await?
         }
+        self.lease().await
+    }
+
+    async fn acquire_lock(&self) -> Result<(), HoldingError> {
         let mut index = 0;
         loop {
             let seen = self.read(index).await?;
@@ -57,53 +50,6 @@ impl Holding<'_> {
                 }
             };
         }
-    }
-
-    /// Resolves when the lock or slot is lost, or when that can't be ruled out any more.
-    pub(crate) async fn lost(&self, retries: i64) {
-        tokio::select! {
-            () = self.watch(retries) => {}
-            () = self.agent_hangs() => {}
-        }
-    }
-
-    /// To a blocking query, an agent that hangs looks like a key that doesn't change. This route never waits for a server.
-    async fn agent_hangs(&self) {
-        loop {
-            tokio::time::sleep(PROBE_INTERVAL).await;
-            let query = Query::default();
-            let probe = self.client.raw_get("/v1/status/leader-check", &[], &query);
-            if tokio::time::timeout(PROBE_TIMEOUT, probe).await.is_err() {
-                return;
-            }
-        }
-    }
-
-    async fn watch(&self, retries: i64) {
-        // The first read doesn't wait, because it may be lost already.
-        let mut index = 0;
-        let mut failures = 0;
-        loop {
-            match self.read(index).await {
-                Ok((seen, pair)) => {
-                    if !pair.is_some_and(|pair| self.is_holder(&pair)) {
-                        return;
-                    }
-                    index = seen;
-                    failures = 0;
-                }
-                Err(_) if failures < retries => {
-                    failures += 1;
-                    index = 0;
-                    tokio::time::sleep(RETRY).await;
-                }
-                Err(_) => return,
-            }
-        }
-    }
-
-    fn is_holder(&self, pair: &KvPair<'_>) -> bool {
-        if self.limit > 1 { semaphore::is_holder(pair, self.session) } else { pair.session == self.session }
     }
 
     pub(super) async fn release(&self) -> Result<(), HoldingError> {

@@ -1,8 +1,13 @@
 //! The keys of a lock or a semaphore, and how they are read and written.
 
+use std::time::Duration;
+
 use quorate_api::KvPair;
 use quorate_api::client::{Client, Consistency, Error, Query, Write};
 use tokio::sync::Mutex;
+
+/// How long to wait before the next try if a lock is free but its lock delay is not over.
+pub(super) const DELAYED_RETRY: Duration = Duration::from_secs(1);
 
 /// A lock, or a slot of a semaphore.
 pub(crate) struct Holding<'a> {

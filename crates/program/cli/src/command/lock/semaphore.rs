@@ -1,12 +1,15 @@
 //! A semaphore. The holders of its slots are listed in one key, which is changed only by check-and-set.
+//!
+//! A holder whose session has ended keeps its slot for the lock delay, which the servers put on its own key.
 
 use std::collections::BTreeMap;
 
 use quorate_api::KvPair;
-use quorate_api::client::{Delete, Error, PutCondition, Query, Write};
+use quorate_api::client::{Consistency, Delete, Error, PutCondition, Query, Write};
+use quorate_state::parse_id;
 use serde::{Deserialize, Serialize};
 
-use super::holding::{Holding, HoldingError};
+use super::holding::{DELAYED_RETRY, Holding, HoldingError};
 
 /// The flags by which all clients recognize the keys of a semaphore.
 const SEMAPHORE_FLAGS: u64 = 0xe0f6_9a2b_aa41_4de0;
@@ -27,9 +30,7 @@ fn slots(pair: &KvPair<'_>) -> Option<Slots> {
 
 /// Waits until a slot is acquired.
 pub(super) async fn acquire(holding: &Holding<'_>) -> Result<(), HoldingError> {
-    let entry = contender(holding);
-    let write = Write { flags: SEMAPHORE_FLAGS, condition: PutCondition::Acquire(holding.session.to_owned()) };
-    if !holding.put(&entry, b"", &write).await? {
+    if !lock_key_of(holding, holding.session).await? {
         return Err(HoldingError::NotHeld);
     }
     let mut index = 0;
@@ -38,7 +39,13 @@ pub(super) async fn acquire(holding: &Holding<'_>) -> Result<(), HoldingError> {
         let listed = holding.client.kv_list(&holding.prefix, &query).await?;
         index = listed.index;
         let (mut slots, modify_index) = current(holding, &listed.value)?;
+        let is_delayed = drop_dead_holders(holding, &mut slots, &listed.value).await?;
         if slots.holders.len() as i64 >= holding.limit {
+            // The end of a lock delay changes no key.
+            if is_delayed {
+                tokio::time::sleep(DELAYED_RETRY).await;
+                index = 0;
+            }
             continue;
         }
         slots.holders.insert(holding.session.to_owned(), true);
@@ -49,16 +56,43 @@ pub(super) async fn acquire(holding: &Holding<'_>) -> Result<(), HoldingError> {
     }
 }
 
-/// The holders whose sessions still exist, and the index for the next check-and-set.
+/// Frees the slots of holders whose sessions have ended, and whose lock delays are over. Returns whether one is not.
+async fn drop_dead_holders(holding: &Holding<'_>, slots: &mut Slots, pairs: &[KvPair<'_>]) -> Result<bool, Error> {
+    let dead = Vec::from_iter(slots.holders.keys().filter(|session| !is_alive(session, pairs)).cloned());
+    let mut is_delayed = false;
+    for session in dead {
+        // Anything but a session's id would name somebody else's key.
+        if parse_id(&session).is_none() {
+            slots.holders.remove(&session);
+        } else if lock_key_of(holding, &session).await? {
+            holding.client.kv_delete(&contender(holding, &session), Delete::Key).await?;
+            slots.holders.remove(&session);
+        } else {
+            is_delayed = true;
+        }
+    }
+    Ok(is_delayed)
+}
+
+/// Tries to acquire a contender's key.
+async fn lock_key_of(holding: &Holding<'_>, session: &str) -> Result<bool, Error> {
+    let write = Write { flags: SEMAPHORE_FLAGS, condition: PutCondition::Acquire(holding.session.to_owned()) };
+    holding.put(&contender(holding, session), b"", &write).await
+}
+
+fn is_alive(session: &str, pairs: &[KvPair<'_>]) -> bool {
+    pairs.iter().any(|pair| !pair.session.is_empty() && pair.session == session)
+}
+
+/// The listed holders, and the index for the next check-and-set.
 fn current(holding: &Holding<'_>, pairs: &[KvPair<'_>]) -> Result<(Slots, u64), HoldingError> {
     let Some(pair) = pairs.iter().find(|pair| pair.key == holding.key) else {
         return Ok((Slots { limit: holding.limit, holders: BTreeMap::new() }, 0));
     };
-    let mut found = slots(pair).ok_or_else(|| HoldingError::OtherUse(holding.key.clone()))?;
+    let found = slots(pair).ok_or_else(|| HoldingError::OtherUse(holding.key.clone()))?;
     if found.limit != holding.limit {
         return Err(HoldingError::OtherLimit { key: holding.key.clone(), found: found.limit, wanted: holding.limit });
     }
-    found.holders.retain(|session, _| pairs.iter().any(|pair| !pair.session.is_empty() && pair.session == *session));
     Ok((found, pair.modify_index))
 }
 
@@ -69,9 +103,13 @@ async fn put(holding: &Holding<'_>, slots: &Slots, modify_index: u64) -> Result<
     holding.put(&holding.key, &value, &write).await
 }
 
-/// Whether a session holds a slot.
-pub(super) fn is_holder(pair: &KvPair<'_>, session: &str) -> bool {
-    slots(pair).is_some_and(|slots| slots.holders.contains_key(session))
+/// Waits for a change after `index`. Returns the answer's index, and the token if this session lives and holds a slot.
+pub(super) async fn fencing_token(holding: &Holding<'_>, index: u64) -> Result<(u64, Option<u64>), Error> {
+    let query = Query { index, consistency: Consistency::Consistent, ..Query::default() };
+    let listed = holding.client.kv_list(&holding.prefix, &query).await?;
+    let lists_us = |pair: &&KvPair<'_>| slots(pair).is_some_and(|slots| slots.holders.contains_key(holding.session));
+    let pair = listed.value.iter().find(|pair| pair.key == holding.key).filter(lists_us);
+    Ok((listed.index, pair.filter(|_| is_alive(holding.session, &listed.value)).map(|pair| pair.modify_index)))
 }
 
 /// Whether all slots are free.
@@ -96,9 +134,9 @@ pub(super) async fn release(holding: &Holding<'_>) -> Result<(), HoldingError> {
 /// Stops being a contender.
 pub(super) async fn withdraw(holding: &Holding<'_>) {
     // If this fails, the key is ignored anyway once its session has ended.
-    let _ = holding.client.kv_delete(&contender(holding), Delete::Key).await;
+    let _ = holding.client.kv_delete(&contender(holding, holding.session), Delete::Key).await;
 }
 
-fn contender(holding: &Holding<'_>) -> String {
-    format!("{}{}", holding.prefix, holding.session)
+fn contender(holding: &Holding<'_>, session: &str) -> String {
+    format!("{}{session}", holding.prefix)
 }

@@ -17,7 +17,7 @@ use crate::command::lock::Holding;
 use crate::command::session::{renew, ttl, while_it_lives};
 
 /// How many reads of the lock may fail in a row, a second apart. That outlasts an election among the servers.
-const MONITOR_RETRIES: i64 = 3;
+const MONITOR_RETRIES: u32 = 3;
 
 /// Why a round is over.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -74,7 +74,7 @@ async fn lead(
     health: &watch::Sender<Option<Health>>,
 ) -> Result<Infallible> {
     tracing::info!("Waiting to obtain leadership...");
-    lock.acquire().await.map_err(|error| anyhow!("Can't obtain leadership: {error}"))?;
+    let lease = lock.acquire().await.map_err(|error| anyhow!("Can't obtain leadership: {error}"))?;
     tracing::info!("Obtained leadership");
     let saving = async {
         let mut failures = 0;
@@ -87,6 +87,6 @@ async fn lead(
     };
     tokio::select! {
         () = saving => bail!("Giving up leadership, because too many snapshots failed"),
-        () = lock.lost(MONITOR_RETRIES) => bail!("Lost leadership"),
+        () = lock.lost(lease, MONITOR_RETRIES) => bail!("Lost leadership"),
     }
 }
