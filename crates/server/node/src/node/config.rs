@@ -84,7 +84,7 @@ pub struct Config {
     pub request_rate: Option<RequestRate>,
     /// How ACLs are enforced; `None` if everybody may do everything.
     pub acl: Option<AclConfig>,
-    /// Whether this server allows by default until it has [made its cluster](crate::Enrolment::found).
+    /// Whether this server allows by default until it has [made its cluster](crate::Enrolment::bootstrap).
     pub starts_relaxed: bool,
     /// Whether this server, as the leader, adds the servers that gossip finds.
     pub admits_servers: bool,
