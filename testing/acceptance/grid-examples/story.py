@@ -52,7 +52,7 @@ def a_plan_needs_only_a_schema(stage: Stage) -> None:
     stage.start_new_cluster()
     stage.says("There are no grids", "grid", "list")
     stage.says('there is no grid "logs"', "grid", "status", "logs", code=1)
-    stage.says("flags come before", "grid", "show", "logs", "-format=svg", code=1)
+    stage.says("flags go before", "grid", "show", "logs", "-format=svg", code=1)
     stage.says("Missing FILE", "grid", "plan", "logs", code=1)
     stage.says("start a host, or use -schema", "grid", "plan", "logs", FILES / "one_host.hcl", code=1)
     schema = stage.directory / "schema.json"
