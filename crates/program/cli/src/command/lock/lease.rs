@@ -70,7 +70,7 @@ impl Holding<'_> {
         }
     }
 
-    /// Notices a loss immediately.
+    /// Notices a change of the lock's key immediately.
     async fn watch(&self, retries: u32) {
         let mut index = 0;
         let mut failures = 0;
@@ -92,10 +92,10 @@ impl Holding<'_> {
 
     /// Waits for a change after `index`. Returns the answer's index, and the token if this session is a holder.
     async fn fencing_token(&self, index: u64) -> Result<(u64, Option<u64>), Error> {
-        if self.limit > 1 {
-            return semaphore::fencing_token(self, index).await;
-        }
         let (seen, pair) = self.read(index).await?;
-        Ok((seen, pair.filter(|pair| pair.session == self.session).map(|pair| pair.modify_index)))
+        let Some(pair) = pair else { return Ok((seen, None)) };
+        let is_holder =
+            if self.limit > 1 { semaphore::is_holder(self, &pair).await? } else { pair.session == self.session };
+        Ok((seen, is_holder.then_some(pair.modify_index)))
     }
 }

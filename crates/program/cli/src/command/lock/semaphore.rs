@@ -103,13 +103,14 @@ async fn put(holding: &Holding<'_>, slots: &Slots, modify_index: u64) -> Result<
     holding.put(&holding.key, &value, &write).await
 }
 
-/// Waits for a change after `index`. Returns the answer's index, and the token if this session lives and holds a slot.
-pub(super) async fn fencing_token(holding: &Holding<'_>, index: u64) -> Result<(u64, Option<u64>), Error> {
-    let query = Query { index, consistency: Consistency::Consistent, ..Query::default() };
-    let listed = holding.client.kv_list(&holding.prefix, &query).await?;
-    let lists_us = |pair: &&KvPair<'_>| slots(pair).is_some_and(|slots| slots.holders.contains_key(holding.session));
-    let pair = listed.value.iter().find(|pair| pair.key == holding.key).filter(lists_us);
-    Ok((listed.index, pair.filter(|_| is_alive(holding.session, &listed.value)).map(|pair| pair.modify_index)))
+/// Whether the semaphore's key lists this session, and the session lives.
+pub(super) async fn is_holder(holding: &Holding<'_>, pair: &KvPair<'_>) -> Result<bool, Error> {
+    if !slots(pair).is_some_and(|slots| slots.holders.contains_key(holding.session)) {
+        return Ok(false);
+    }
+    let query = Query { consistency: Consistency::Consistent, ..Query::default() };
+    let own = holding.client.kv_get(&contender(holding, holding.session), &query).await?;
+    Ok(own.value.is_some_and(|own| own.session == holding.session))
 }
 
 /// Whether all slots are free.
