@@ -149,6 +149,15 @@ def all_servers_make_the_cluster_at_once(world: World) -> None:
     until_whole(servers, clients)
 
 
+def a_client_notices_nothing_when_the_cluster_closes(world: World) -> None:
+    servers, (app, last) = open_cluster(world, "z", "-insecure")
+    for_clients = secure_servers(world, servers)
+    restart(app, for_clients)
+    with application(app, ""):
+        restart(last, for_clients)
+        until_closed(servers[0])
+
+
 def a_cluster_with_a_gossip_key_stays_closed_meanwhile(world: World) -> None:
     servers, (app, late) = open_cluster(world, "g", f"-encrypt={KEY}")
     late.stop()
@@ -201,6 +210,7 @@ STORIES = [
     a_server_without_which_there_is_no_majority_joins,
     securing_goes_on_without_the_first_server,
     all_servers_make_the_cluster_at_once,
+    a_client_notices_nothing_when_the_cluster_closes,
     a_cluster_with_a_gossip_key_stays_closed_meanwhile,
     securing_refuses_what_would_cut_somebody_off,
 ]
