@@ -424,7 +424,7 @@ impl<'a> Needs<'a> {
         Ok(())
     }
 
-    /// Whoever may write a node may remove its instances, and so may also report that one of their checks has failed.
+    /// `node:write` allows removing the node's instances, so it also allows reporting that one of their checks has failed.
     fn node_may_fail(&self, node: &str, check: &Check) -> bool {
         let exists = self.state.check(node, &check.id).is_some_and(|old| old.service_id == check.service_id);
         check.status == CheckStatus::Critical && exists && self.node(node).is_ok()
