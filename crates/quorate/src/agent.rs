@@ -10,6 +10,7 @@
 //! - The agent reports that it is ready only when nothing can fail any more.
 
 mod auto_reload;
+mod backups;
 mod banner;
 mod certificates;
 mod check_tls;

@@ -95,7 +95,7 @@ fn keys_move_from_one_server_to_another() {
     let inspected = from.tell(&["snapshot", "inspect", "-kvdetails", &archive], b"");
     assert!(inspected.contains("\n config/limit      1 ") && inspected.contains("\n KVS "), "{inspected}");
     to.tell(&["kv", "delete", "-recurse", "config/"], b"");
-    assert_eq!(to.tell(&["snapshot", "restore", &archive], b""), "Restored snapshot\n");
+    assert_eq!(to.tell(&["snapshot", "restore", "-force", &archive], b""), "Restored snapshot\n");
     assert_eq!(to.tell(&["kv", "get", "-keys", "config/"], b""), "config/limit\nconfig/motd\n");
 
     let peers = to.tell(&["operator", "raft", "list-peers"], b"");

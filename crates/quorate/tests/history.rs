@@ -125,6 +125,7 @@ fn intentions_come_back_with_their_ids() {
     assert!(agent.outcome(&["kv", "undo", &deleted]).2.contains("use quorate config undo"));
     agent.tell(&["intention", "undo", &deleted], b"");
     assert_eq!(agent.tell(&["intention", "list"], b""), before);
+    agent.tell(&["intention", "create", "api", "db"], b"");
     assert!(agent.outcome(&["config", "undo", &created]).1.contains("it has changed since"));
 }
 
@@ -163,7 +164,7 @@ fn a_read_of_the_past_fails_where_the_history_has_a_gap() {
 }
 
 #[test]
-fn a_large_deletion_is_logged_and_one_that_is_too_large_says_so() {
+fn a_large_deletion_is_logged_and_one_that_the_history_has_lost_says_so() {
     let agent = Agent::start_in_memory(&[]);
     let keys = Value::from_iter(
         (0..200).map(|number| json!({"key": format!("many/{number}"), "value": "AAAA".repeat(1_500)})),
@@ -174,8 +175,11 @@ fn a_large_deletion_is_logged_and_one_that_is_too_large_says_so() {
     agent.tell(&["kv", "undo", &last_index(&agent, "key")], b"");
     agent.tell(&["operator", "history", "set", "-max-bytes=1048576"], b"");
     agent.tell(&["kv", "delete", "-recurse", "many/"], b"");
-    agent.log_up_to("it can't be undone");
-    assert!(agent.outcome(&["kv", "undo", &last_index(&agent, "key")]).2.contains("-snapshot=FILE \"many/\""));
+    let deleted = last_index(&agent, "key");
+    agent.tell(&["kv", "undo", &deleted], b"");
+    agent.tell(&["kv", "delete", "-recurse", "many/"], b"");
+    assert!(agent.outcome(&["kv", "undo", &deleted]).2.contains("-snapshot=FILE \"many/\""));
+    assert_eq!(texts(&agent, &["-kind=key"]).iter().filter(|text| text.ends_with("this can't be undone")).count(), 1);
 }
 
 #[test]

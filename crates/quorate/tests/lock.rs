@@ -80,6 +80,20 @@ fn the_next_holder_starts_only_after_one_that_is_cut_off_has_stopped() {
 }
 
 #[test]
+fn nobody_follows_at_once_when_the_keys_of_a_lock_are_deleted() {
+    let scratch = Scratch::new("lock-deleted");
+    let agent = Agent::start_in_memory(&[]);
+    for (limit, name) in [("-n=1", "lock"), ("-n=2", "semaphore")] {
+        let command = format!("echo >>{}; exec sleep 30", scratch.path(name));
+        let mut holder = agent.spawn(&["lock", limit, name, &command], Stdio::null(), Stdio::null());
+        scratch.lines(name, 1);
+        agent.tell(&["kv", "delete", "-recurse", name], b"");
+        assert_eq!(agent.outcome(&["lock", limit, "-timeout=300ms", name, "true"]).0, Some(1), "{name}");
+        assert_eq!(holder.wait().unwrap().code(), Some(2));
+    }
+}
+
+#[test]
 fn a_lock_ends_its_command_when_it_is_lost() {
     let scratch = Scratch::new("lock");
     let agent = Agent::start_in_memory(&[]);
@@ -221,6 +235,7 @@ fn serve_a_lock_that_is_lost_at_once(agent: &TcpListener) {
                 waiting.push(stream);
                 continue;
             }
+            line if line.contains("/v1/txn") => ("200 OK", "{}"),
             line if line.contains("recurse") => ("200 OK", "[]"),
             line if line.starts_with("GET") => ("404 Not Found", ""),
             line if line.contains("session/create") => ("200 OK", r#"{"ID":"session"}"#),

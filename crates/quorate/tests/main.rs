@@ -29,6 +29,7 @@ mod refusals;
 mod registration;
 mod releases;
 mod reload;
+mod restores;
 mod running;
 mod services;
 mod snapshot_decode;
@@ -36,6 +37,7 @@ mod stalled_log;
 mod start;
 mod stopping;
 mod tls;
+mod undo;
 mod updates;
 mod watches;
 #[cfg(not(feature = "consul"))]

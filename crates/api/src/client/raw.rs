@@ -46,7 +46,7 @@ impl RawStream {
     }
 }
 
-fn target(path: &str, parameters: &[(&str, &str)], query: &Query) -> Target {
+pub(super) fn target(path: &str, parameters: &[(&str, &str)], query: &Query) -> Target {
     let target = Target::new("").path(path).query(query);
     parameters.iter().fold(target, |target, (name, value)| target.parameter(name, value))
 }

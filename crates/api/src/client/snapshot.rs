@@ -40,9 +40,24 @@ impl Client {
     where
         R: io::Read + Send + Sync + Unpin + 'static,
     {
-        let body = Content::Stream(ReadBody { reader: snapshot, left: length }.boxed());
-        self.write(Method::PUT, Target::new("/v1/snapshot"), Some(("application/octet-stream", body))).await?;
-        Ok(())
+        self.raw_upload("/v1/snapshot", &[], snapshot, length).await.map(drop)
+    }
+
+    /// Puts `length` bytes of `content` to any route, and returns the answer. They are read in the calling thread as they
+    /// are sent.
+    pub async fn raw_upload<R>(
+        &self,
+        path: &str,
+        parameters: &[(&str, &str)],
+        content: R,
+        length: u64,
+    ) -> Result<Bytes, Error>
+    where
+        R: io::Read + Send + Sync + Unpin + 'static,
+    {
+        let body = Content::Stream(ReadBody { reader: content, left: length }.boxed());
+        let target = super::raw::target(path, parameters, &Query::default());
+        self.write(Method::PUT, target, Some(("application/octet-stream", body))).await
     }
 }
 

@@ -72,12 +72,12 @@ impl Admission {
     }
 }
 
-/// Reserves room for `bytes` of records. Waits until `deadline` if the next log file is still being prepared. `None` if
-/// the disk is full or the file isn't ready in time.
-pub(crate) async fn reserve_room(log: &Log, bytes: u64, deadline: Instant) -> Option<Reservation> {
+/// Reserves room for `bytes` of records, leaving `margin` more. Waits until `deadline` if the next log file is still being
+/// prepared. `None` if the disk is full or the file isn't ready in time.
+pub(crate) async fn reserve_room(log: &Log, bytes: u64, margin: u64, deadline: Instant) -> Option<Reservation> {
     loop {
         let freed = log.space().freed().notified();
-        match log.space().reserve(bytes) {
+        match log.space().reserve_leaving(bytes, margin) {
             Room::Reserved(reservation) => return Some(reservation),
             Room::Full => return None,
             Room::Pending => tokio::time::timeout_at(deadline, freed).await.ok()?,

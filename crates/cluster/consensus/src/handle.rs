@@ -316,9 +316,10 @@ impl Server {
                 return Err(ProposeError::NotLeader { leader: self.known_leader() });
             }
         }
+        let margin = if command.frees_room { 0 } else { self.log.space().margin() };
         tokio::select! {
             biased;
-            room = reserve_room(&self.log, command_bytes(command), deadline) => match room {
+            room = reserve_room(&self.log, command_bytes(command), margin, deadline) => match room {
                 Some(room) => Ok(admission.with_room(room)),
                 None => Err(self.disk_full()),
             },

@@ -79,12 +79,20 @@ pub struct Command {
     bytes: Bytes,
     /// A `Mutex<Option<C>>`, where `C` is the application's type. Empty once the command was applied.
     made_from: Option<Arc<dyn Any + Send + Sync>>,
+    /// Whether it may use the last room of a full log. Only the proposer knows.
+    pub(crate) frees_room: bool,
 }
 
 impl Command {
     /// A command in both forms: the application must be able to decode `bytes` to `command`.
     pub fn with_bytes<C: Send + 'static>(command: C, bytes: Bytes) -> Self {
-        Self { bytes, made_from: Some(Arc::new(Mutex::new(Some(command)))) }
+        Self { bytes, made_from: Some(Arc::new(Mutex::new(Some(command)))), frees_room: false }
+    }
+
+    /// Marks a command that makes the state smaller. It is accepted for a while after the disk has filled up.
+    #[must_use]
+    pub fn freeing_room(self) -> Self {
+        Self { frees_room: true, ..self }
     }
 
     /// The encoded command.
@@ -106,7 +114,7 @@ impl Command {
 
 impl From<Bytes> for Command {
     fn from(bytes: Bytes) -> Self {
-        Self { bytes, made_from: None }
+        Self { bytes, made_from: None, frees_room: false }
     }
 }
 

@@ -203,7 +203,7 @@ impl Server {
         request.entries.truncate(taken);
         let last = request.entries.last().map(|entry| entry.id);
         let deadline = Instant::now() + self.others.rpc_timeout;
-        let Some(room) = reserve_room(&self.log, bytes, deadline).await else {
+        let Some(room) = reserve_room(&self.log, bytes, 0, deadline).await else {
             self.poke.notify_one();
             return Err(RpcError::DiskFull);
         };

@@ -52,6 +52,7 @@ pub(crate) fn serve<'a>(call: &'a Call, body: &'a Body) -> Serving<'a> {
         Body::Doctor(DoctorRequest::AnnounceBackup) => Box::pin(std::future::ready(Ok(Reply::Done))),
         Body::Doctor(_) => refuse("examining a cluster"),
         Body::History(..) => refuse("the history"),
+        Body::Restore(_) => refuse("planning or rolling back a restore"),
         Body::DryRun(_) => refuse("a dry run"),
         Body::Counts => refuse("counting entries"),
         Body::Control(_) | Body::Failover(..) => refuse("database failover"),

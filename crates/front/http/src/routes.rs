@@ -34,6 +34,7 @@ mod explain_connection;
 mod explain_dns;
 mod failover;
 mod filtering;
+mod folders;
 mod grid;
 mod health;
 mod history;
@@ -51,6 +52,7 @@ mod query;
 mod raft;
 mod registration;
 mod replacement;
+mod restore_plan;
 mod service_ca;
 mod session;
 mod snapshot;
@@ -246,6 +248,14 @@ fn exactly(pattern: &str) -> Option<&'static Route> {
 /// Commits an operation in the datacenter that the request names, and returns the state's response.
 async fn propose(call: &Call, operation: Operation) -> Result<Response, Refused> {
     call.ask(calls::commit(operation)).await
+}
+
+/// Commits an operation that answers nothing. If the state refuses it, that is a conflict.
+async fn commit(call: &Call, operation: Operation) -> Result<Outcome, Refused> {
+    match propose(call, operation).await? {
+        Response::Refused(refusal) => Err(Refusal::Conflict(refusal.to_string()).into()),
+        _ => Ok(Outcome::empty()),
+    }
 }
 
 impl From<Refusal> for Refused {

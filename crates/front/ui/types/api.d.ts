@@ -310,6 +310,7 @@ interface TimelineEvent {
   Index: number;
   Time: string;
   Author: string;
+  AuthorName: string;
   Kind: string;
   Text: string;
   Node: string;
@@ -329,6 +330,7 @@ type Version = {
   Index: number;
   Time: string | null;
   Author: string;
+  AuthorName: string;
   Action: string;
   Value: string | null;
   Flags: string;

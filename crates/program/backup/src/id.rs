@@ -24,6 +24,10 @@ impl Id {
         Self(now_ms * NS_PER_MS + mark)
     }
 
+    pub(crate) fn time_ms(self) -> u64 {
+        self.0 / NS_PER_MS
+    }
+
     pub(crate) fn name(self) -> String {
         format!("{NAME_PREFIX}{self}.snap")
     }

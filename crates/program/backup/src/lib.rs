@@ -1,4 +1,5 @@
-//! Verifies snapshots, and keeps them in directories and object stores. `quorate snapshot agent` decides when.
+//! Verifies snapshots, and keeps them in directories and object stores. `quorate snapshot agent` decides when, or
+//! a server that backs itself up.
 //!
 //! **Invariant:** a [`Snapshot`] has been read back to its end, and its checksums match. Nothing else can be stored.
 //!

@@ -8,10 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use quorate_api::client::{Client, Query, SnapshotStream};
 use quorate_archive::{ArchiveReader, Next};
 use quorate_base::Host;
+use tokio::sync::mpsc;
 
 use crate::id::Id;
 use crate::{in_time, offload};
@@ -41,16 +43,46 @@ impl Snapshot {
         scratch: &'a Path,
     ) -> BoxFuture<'a, Result<Self>> {
         Box::pin(in_time(async move {
-            let directory = scratch.to_owned();
-            let file = offload(move || Ok(scratch_file(&directory)?)).await.with_context(|| unwritable(scratch))?;
-            let now_ms = Host::real().wall.now_ms();
-            let datacenter = datacenter.to_owned();
-            let id = Id::new(now_ms, &datacenter, "");
+            let mut snapshot = Self::begin(scratch).await?;
             let answer = client.snapshot_save(query).await.map_err(plain)?;
-            let mut snapshot = Self { id, index: answer.index, bytes: 0, file: Arc::new(file) };
+            snapshot.index = answer.index;
             snapshot.download(answer.value, scratch).await?;
-            offload(move || Ok(Self { id: Id::new(now_ms, &datacenter, &snapshot.verify()?), ..snapshot })).await
+            snapshot.finish(datacenter).await
         }))
+    }
+
+    /// Takes a snapshot of `datacenter` from the pieces of its archive.
+    pub fn collect<'a>(
+        index: u64,
+        mut pieces: mpsc::Receiver<Bytes>,
+        datacenter: &'a str,
+        scratch: &'a Path,
+    ) -> BoxFuture<'a, Result<Self>> {
+        Box::pin(in_time(async move {
+            let mut snapshot = Self { index, ..Self::begin(scratch).await? };
+            while let Some(piece) = pieces.recv().await {
+                snapshot.append(piece, scratch).await?;
+            }
+            snapshot.finish(datacenter).await
+        }))
+    }
+
+    /// An empty one, whose id has only the time.
+    async fn begin(scratch: &Path) -> Result<Self> {
+        let directory = scratch.to_owned();
+        let file = offload(move || Ok(scratch_file(&directory)?)).await.with_context(|| unwritable(scratch))?;
+        Ok(Self { id: Id::new(Host::real().wall.now_ms(), "", ""), index: 0, bytes: 0, file: Arc::new(file) })
+    }
+
+    async fn append(&mut self, chunk: Bytes, scratch: &Path) -> Result<()> {
+        self.bytes += chunk.len() as u64;
+        let file = self.file.clone();
+        offload(move || Ok((&*file).write_all(&chunk)?)).await.with_context(|| unwritable(scratch))
+    }
+
+    async fn finish(self, datacenter: &str) -> Result<Self> {
+        let datacenter = datacenter.to_owned();
+        offload(move || Ok(Self { id: Id::new(self.id.time_ms(), &datacenter, &self.verify()?), ..self })).await
     }
 
     async fn download(&mut self, mut stream: SnapshotStream, scratch: &Path) -> Result<()> {
@@ -58,9 +90,7 @@ impl Snapshot {
             let chunk = tokio::time::timeout(STALL_TIMEOUT, stream.chunk()).await.ok();
             let chunk = chunk.with_context(|| format!("the agent sent nothing for {STALL_TIMEOUT:?}"))?;
             let Some(chunk) = chunk.map_err(plain)? else { return Ok(()) };
-            self.bytes += chunk.len() as u64;
-            let file = self.file.clone();
-            offload(move || Ok((&*file).write_all(&chunk)?)).await.with_context(|| unwritable(scratch))?;
+            self.append(chunk, scratch).await?;
         }
     }
 

@@ -17,6 +17,7 @@ use super::{ConfigError, Finding, Findings, Purpose};
 mod acl;
 mod audit;
 mod autopilot;
+mod backups;
 mod certificates;
 mod cluster;
 mod connect;
@@ -48,6 +49,7 @@ mod unserved;
 pub use self::acl::AclSettings;
 pub use self::audit::AuditFile;
 pub use self::autopilot::AutopilotSettings;
+pub use self::backups::{BACKUP_DIRECTORY, BackupSettings};
 pub use self::certificates::{CertificateSettings, IntroductionSettings};
 pub use self::cluster::{ClusterSettings, PortsNeeded};
 pub use self::connect::ConnectSettings;
@@ -76,6 +78,8 @@ pub struct Settings {
     pub is_dev: bool,
     /// The agent's role in the cluster, and how it finds other members.
     pub cluster: ClusterSettings,
+    /// The backups that a server saves by itself.
+    pub backups: Option<BackupSettings>,
     /// Who may do what.
     pub acl: AclSettings,
     /// Gossip access control, encryption and failure detection.
@@ -261,8 +265,10 @@ pub(super) fn resolve(
         return Err(resolver.take_findings().into_error());
     }
     let mode = resolver.mode();
+    let backups = resolver.backups(&mode, cluster.is_server, certificates.joiner().is_some());
     Ok(Settings {
         mode,
+        backups,
         is_dev,
         cluster,
         acl,

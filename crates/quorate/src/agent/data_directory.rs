@@ -15,10 +15,11 @@ use quorate_config::settings::{Mode, SelfSigned};
 use quorate_config::introduced;
 
 /// Everything that an agent keeps in its data directory.
-const OWN_NAMES: [&str; 14] = [
+const OWN_NAMES: [&str; 15] = [
     "acl-tokens.json",
     "adopted",
     "agent",
+    quorate_config::settings::BACKUP_DIRECTORY,
     quorate_config::settings::CLOSED_FILE,
     "cluster-id",
     "formed",

@@ -33,9 +33,9 @@ use super::terms::{http_settings, node_config, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{
-    Askers, banner, certificates, check_tls, cluster, config_entries, data_directory, events, exposure, failover,
-    files, gossip_key, grpc, joining, last_seen, lease, listening, local, measure, open_files, peers_file, preflight,
-    reload, self_signed, telemetry,
+    Askers, backups, banner, certificates, check_tls, cluster, config_entries, data_directory, events, exposure,
+    failover, files, gossip_key, grpc, joining, last_seen, lease, listening, local, measure, open_files, peers_file,
+    preflight, reload, self_signed, telemetry,
 };
 use crate::BUILD;
 use crate::logging::Log;
@@ -222,6 +222,7 @@ fn http_server(settings: &Settings, base: &Base, node: &Handle, local: Local) ->
 fn finish(configuration: Configuration, base: Base, mut parts: Parts) -> Reloader {
     let settings = &configuration.settings;
     parts.node.set_agent_setup(agent_setup(settings, &base, &parts));
+    backups::start(settings, &parts.node);
     base.host.spawn(telemetry::send(parts.telemetry.subscribe(), base.metrics));
     parts.watches.replace(settings.definitions.watches.clone(), settings);
     // Test containers and scripts wait for this Consul log line.

@@ -9,6 +9,8 @@ pub(super) const FILES: [(&str, &str); 5] = [
     ("job.jwt", "a.b.c"),
 ];
 pub(super) const PREPARATIONS: &[&str] = &[
+    "snapshot save first",
+    "snapshot restore first",
     "kv put a/b/c 1",
     "services register -name=web -tag=v1",
     "config write entry.hcl",
@@ -23,8 +25,8 @@ pub(super) const PREPARATIONS: &[&str] = &[
     "snapshot save saved",
 ];
 
-/// Commands with the flags and arguments that they need. `ROLE` and `RULE` stand for ids, and `KEY_INDEX`, `ENTRY_INDEX` and
-/// `INTENTION_INDEX` for the indexes of changes.
+/// Commands with the flags and arguments that they need. `ROLE` and `RULE` stand for ids, and the other words in capitals
+/// for the indexes of changes.
 pub(super) const LINES: &[(&str, &str)] = &[
     ("acl auth-method create", "-name=new -type=jwt -config=@jwt.json"),
     ("acl auth-method delete", "-name=m"),
@@ -61,6 +63,7 @@ pub(super) const LINES: &[(&str, &str)] = &[
         "-id=anonymous -policy-name=global-management -role-name=q -service-identity=t -node-identity=o:dc1",
     ),
     ("acl translate-rules", "-token-accessor anonymous"),
+    ("acl undo", "ACL_INDEX"),
     ("catalog datacenters", ""),
     ("catalog nodes", ""),
     ("catalog services", ""),
@@ -104,6 +107,7 @@ pub(super) const LINES: &[(&str, &str)] = &[
     ("kv history", "a/b/c"),
     ("kv import", r#"[{"key":"k","value":""}]"#),
     ("kv put", "k dg=="),
+    ("kv revert", "-as-of=BEFORE_KEY a"),
     ("kv undo", "KEY_INDEX"),
     ("leave", ""),
     ("login", "-method=m -bearer-token-file=job.jwt -token-sink-file=sink"),
@@ -138,6 +142,7 @@ pub(super) const LINES: &[(&str, &str)] = &[
     ("snapshot decode", "saved"),
     ("snapshot inspect", "saved"),
     ("snapshot restore", "saved"),
+    ("snapshot rollback", ""),
     ("snapshot save", "again"),
     ("timeline", ""),
     ("tls ca roots", ""),
@@ -159,6 +164,10 @@ pub(super) const NOT_RUN: &[(&str, &[&str])] = &[
 
 /// Flags that change nothing in these lines: the command, the flag and the reason.
 pub(super) const HARMLESS: &[(&str, &str, &str)] = &[
+    ("acl undo", "yes", "there is no terminal to ask on"),
+    ("kv revert", "yes", "there is no terminal to ask on"),
+    ("snapshot restore", "yes", "there is no terminal to ask on"),
+    ("snapshot rollback", "yes", "there is no terminal to ask on"),
     ("config undo", "yes", "there is no terminal to ask on"),
     ("intention undo", "yes", "there is no terminal to ask on"),
     ("kv undo", "yes", "there is no terminal to ask on"),

@@ -115,7 +115,7 @@ impl Stage {
     }
 
     /// The placeholders of the lines, with what they stand for.
-    fn placeholders(&self) -> [(&'static str, String); 5] {
+    fn placeholders(&self) -> [(&'static str, String); 7] {
         let field = |route: &str, pointer: &str| {
             let answer = self.agent.ask("GET", &format!("/v1/{route}?token={MANAGEMENT}"), "");
             let json = quorate_json::value(answer.split_once("\r\n\r\n").unwrap().1).unwrap();
@@ -125,6 +125,8 @@ impl Stage {
             ("ROLE", field("acl/roles", "/0/ID")),
             ("RULE", field("acl/binding-rules", "/0/ID")),
             ("KEY_INDEX", field("kv/a/b/c", "/0/ModifyIndex")),
+            ("BEFORE_KEY", field("history/timeline", "/Restored/Index")),
+            ("ACL_INDEX", field("acl/binding-rules", "/0/ModifyIndex")),
             ("ENTRY_INDEX", field("config/service-defaults/web", "/ModifyIndex")),
             ("INTENTION_INDEX", field("config/service-intentions/b", "/ModifyIndex")),
         ]

@@ -63,8 +63,15 @@ fn read_request(stream: &TcpStream) -> (String, Vec<u8>) {
 
 /// Passes on reads, and the writes whose answers are printed. All others, such as `leave`, only seem to succeed.
 fn answer(agent: &str, token: &str, head: &str, body: &[u8]) -> Vec<u8> {
-    const PASSED: [&str; 5] =
-        ["GET ", "PUT /v1/acl/", "POST /v1/acl/templated-policy/", "POST /v1/internal/", "PUT /v1/history/undo/"];
+    const PASSED: [&str; 7] = [
+        "GET ",
+        "PUT /v1/acl/",
+        "POST /v1/acl/templated-policy/",
+        "POST /v1/internal/",
+        "PUT /v1/history/undo/",
+        "PUT /v1/history/revert/",
+        "PUT /v1/snapshot/rollback?dry-run",
+    ];
     let mut line = head.lines().next().unwrap();
     if line.starts_with("PUT /v1/acl/bootstrap") {
         line = "GET /v1/acl/token/self HTTP/1.1";

@@ -173,6 +173,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "agent",
             "api",
             "auth",
+            "backup",
             "base",
             "ca",
             "cli",

@@ -44,6 +44,15 @@ pub struct Meta {
     pub size: u64,
     /// The id of the cluster that saved it, or nothing. Consul neither writes nor reads this.
     pub cluster: String,
+    /// That cluster's datacenter, or nothing. Consul neither writes nor reads this.
+    pub datacenter: String,
+}
+
+impl Meta {
+    /// When it was saved, in milliseconds since the Unix epoch. Consul's ids end with that too.
+    pub fn saved_ms(&self) -> Option<u64> {
+        self.id.splitn(3, '-').nth(2)?.parse().ok()
+    }
 }
 
 /// What can be wrong with the outer layers.

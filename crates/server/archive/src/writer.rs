@@ -90,6 +90,7 @@ impl ArchiveWriter {
         });
         if let (Some(fields), Some(cluster)) = (meta.as_object_mut(), contents.cluster) {
             fields.insert("Cluster".to_owned(), cluster.to_string().into());
+            fields.insert("Datacenter".to_owned(), contents.datacenter.clone().into());
         }
         let meta = serde_json::to_vec(&meta)?;
         let mut writer = Self {

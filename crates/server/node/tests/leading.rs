@@ -176,7 +176,7 @@ async fn start_and_restore(records: &[Record]) -> Handle {
     until(&node, "it has registered itself", |state| state.node("n1").is_some()).await;
     let mut restore = quorate_node::Restore::begin(&node, "", Caller::anonymous(), None).unwrap();
     restore.feed(&archive_of(records)).await.unwrap();
-    assert_eq!(restore.finish().await.unwrap().index, 900);
+    assert_eq!(restore.finish().await.unwrap().meta.index, 900);
     node
 }
 
@@ -238,4 +238,57 @@ async fn the_only_server_drops_an_unfinished_restore_when_it_restarts() {
     let node = start().await;
     node.reads().view(&Caller::anonymous(), Consistency::Consistent).await.unwrap();
     until(&node, "the restore is gone", |state| state.restore_under_way().is_none()).await;
+}
+
+/// Overwrites ever different keys, whose old values the history keeps. Returns the first refusal.
+async fn churn(node: &Handle, rounds: std::ops::Range<usize>) -> Result<(), ProposeError> {
+    for round in rounds {
+        let key = round.to_string();
+        for verb in [KeyVerb::Set(KeyValue { value: vec![0; 20_000].into(), flags: 0 }), KeyVerb::Delete] {
+            let operation = Operation::Key(KeyOperation { key: key.as_str().into(), verb });
+            // A snapshot makes room again within moments, if it fits.
+            let mut attempts = 0..100;
+            while let Err(error) = node.propose(operation.clone()).await {
+                attempts.next().ok_or(error)?;
+                tokio::time::sleep(Duration::from_millis(200)).await;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// A single server whose disk has five times the size of a log file, and less than its history may take.
+async fn on_small_disk() -> (Handle, quorate_fakes::FaultyDisk) {
+    let disk = quorate_fakes::FaultyDisk::new(5 << 20);
+    let host = Host { disk: Arc::new(disk.clone()), ..Host::seeded(1) };
+    host.disk.create_directory("/".as_ref()).unwrap();
+    let consensus = ConsensusConfig::new(NodeId::from_u128(1), "/raft").with_segment_bytes(1 << 20);
+    let config = Config { consensus: Some(consensus), ..config(FORMAT_NEWEST) };
+    let node = Handle::start_alone(config, Vec::new(), host).await.unwrap();
+    until(&node, "the history fits the disk", |state| state.history().is_some_and(|it| it.disk_limit().is_some()))
+        .await;
+    (node, disk)
+}
+
+#[tokio::test]
+async fn old_values_do_not_fill_a_small_disk() {
+    let (node, _) = on_small_disk().await;
+    assert_eq!(churn(&node, 0..300).await, Ok(()));
+}
+
+#[tokio::test]
+async fn a_full_disk_still_takes_the_writes_that_make_room() {
+    let (node, disk) = on_small_disk().await;
+    disk.set_capacity(0);
+    for bytes in [20_000, 0] {
+        let verb = KeyVerb::Set(KeyValue { value: vec![0; bytes].into(), flags: 0 });
+        while node.propose(Operation::Key(KeyOperation { key: "a".into(), verb: verb.clone() })).await.is_ok() {}
+    }
+    let change = quorate_state::history::SettingsChange { keeps_values: Some(false), ..Default::default() };
+    for operation in [
+        Operation::History(quorate_state::history::Operation::Configure(change).into()),
+        Operation::Key(KeyOperation { key: "a".into(), verb: KeyVerb::DeleteTree }),
+    ] {
+        node.propose(operation).await.unwrap();
+    }
 }

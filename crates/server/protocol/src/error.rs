@@ -274,6 +274,12 @@ pub enum RestoreError {
     /// The state refused a step, because a different restore interfered.
     #[error("the restore was interrupted: {0}")]
     Refused(String),
+    /// It is not known to be this cluster's snapshot, and would replace data.
+    #[error(
+        "{0}, and this cluster has data; nothing was changed. To see what a restore would change, run quorate snapshot \
+         restore -dry-run. To go ahead, use -force, or ?force in the API"
+    )]
+    Foreign(String),
 }
 
 /// Too many requests are waiting for a permit.

@@ -36,6 +36,7 @@ mod pool;
 mod query;
 mod replication;
 mod request;
+pub mod restore;
 mod retry;
 mod selection;
 mod served;

@@ -9,7 +9,8 @@ use crate::history::{self, Author};
 use crate::record::Record;
 use crate::{
     AclOperation, Autopilot, BuiltInCa, Check, ConfigChange, FederationOperation, Format, Index, Key, Node,
-    NodeCoordinate, Phase, PreparedQuery, RosterOperation, Service, ServiceCa, Session, SessionId, parse_id,
+    NodeCoordinate, Phase, PreparedQuery, Replacement, RosterOperation, Service, ServiceCa, Session, SessionId,
+    parse_id,
 };
 
 /// One entry of the log.
@@ -100,6 +101,31 @@ pub enum Operation {
     History(Box<history::Operation>),
     /// Change who belongs to the cluster. Exists since format 19. Answered with [`crate::Response::Done`].
     Roster(Box<RosterOperation>),
+    /// Move or delete all keys with a prefix. Exists since format 22. Answered with [`crate::Response::Done`].
+    Folder(Box<FolderChange>),
+}
+
+impl Operation {
+    /// Whether it is a way for an operator or the leader to make the state smaller, and so must work on a full disk.
+    pub fn frees_room(&self) -> bool {
+        use history::Operation::{Configure, FitDisk, Purge};
+        match self {
+            Self::Key(KeyOperation { verb, .. }) => *verb == KeyVerb::DeleteTree,
+            Self::Restore(step) => matches!(step, RestoreStep::Abandon(_) | RestoreStep::DiscardKept),
+            Self::History(operation) => matches!(**operation, Configure(_) | Purge(_) | FitDisk(_)),
+            _ => false,
+        }
+    }
+}
+
+/// Moves or deletes all keys with a prefix, however many there are.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FolderChange {
+    pub prefix: Key,
+    /// The prefix that they get instead; `None` deletes them.
+    pub target: Option<Key>,
+    /// It is refused if one of them was written after this index.
+    pub seen: Index,
 }
 
 /// A step of a [migration](crate::Migration). All but those of a restore begin the next epoch.
@@ -291,7 +317,8 @@ pub enum RestoreStep {
     Begin(Uuid),
     /// Add records. Steps are numbered from 0 and refused out of order.
     Add { id: Uuid, number: u64, records: Vec<Record> },
-    /// Replace the state with what was added, if all `steps` arrived.
+    /// Replace the state with what was added, if all `steps` arrived. Migrations end their restores with this, and so
+    /// does release 0.1.3.
     Commit {
         id: Uuid,
         /// How many [`RestoreStep::Add`] there were.
@@ -299,4 +326,8 @@ pub enum RestoreStep {
     },
     /// Give up this restore.
     Abandon(Uuid),
+    /// Replace the state, and keep the present one. Exists since format 22, like the next.
+    Replace(Replacement),
+    /// Forget the states that were kept.
+    DiscardKept,
 }

@@ -6,7 +6,10 @@ use std::sync::Arc;
 use crate::history::{Action, Author, Event, KeyChange, Origin};
 use crate::journal::{Before, COMMAND_BYTES_MAX, JOURNAL_BYTES_MAX};
 use crate::tables::fold;
-use crate::{Changes, Index, Key, KeyEntry, Node, Service, SessionBehavior, State, Topic, instance_order};
+use crate::{
+    Changes, FORMAT_OF_ROLLBACKS, Index, Key, KeyEntry, Node, Service, SessionBehavior, State, Topic, instance_order,
+    upgrade,
+};
 
 /// How many events of one command go into the history, besides its changes to keys. It bounds the memory that they
 /// take while it is applied, and is part of the format.
@@ -162,6 +165,7 @@ impl State {
             time_ms: effects.wall_ms,
             clock_ms: self.header.clock_ms,
             author: effects.author,
+            keeps_large: self.header.format >= FORMAT_OF_ROLLBACKS,
         };
         // The sort is stable, so what stays of each key is its entry from before the command.
         effects.keys.sort_by(|(one, _), (other, _)| one.cmp(other));
@@ -174,13 +178,15 @@ impl State {
                 holder.is_some_and(|id| self.sessions.get(id).is_none_or(|it| it.behavior == SessionBehavior::Delete));
             Some(KeyChange { key: key.clone(), action, old: old.take(), was_ephemeral, keys_in_command: 0 })
         });
-        history.add(origin, changes.collect(), effects.events.drain(..));
+        let format = self.header.format;
+        history.add(origin, changes.collect(), effects.events.drain(..).map(|event| upgrade::event_in(format, event)));
     }
 
     /// Marks what a command touched, and adds it to the history, the journal and `changes`.
     pub(crate) fn settle(&mut self, mut effects: Effects, changes: &mut Changes) {
         changes.everything |= effects.replaced;
         self.record(&mut effects);
+        self.forget_deleted_secrets();
         if !effects.wrote() {
             return;
         }

@@ -34,7 +34,8 @@ mod topic;
 mod types;
 
 pub use apply::{
-    QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, TXN_ANSWER_BYTES_MAX, upgrade, validate_meta, validate_query, validate_tags,
+    KeptState, QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, TXN_ANSWER_BYTES_MAX, upgrade, validate_meta, validate_query,
+    validate_tags,
 };
 pub use command::*;
 pub use history::Author;

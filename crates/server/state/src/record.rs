@@ -6,7 +6,8 @@ use uuid::Uuid;
 
 use crate::{
     AclEntry, Autopilot, BuiltInCa, Change, Check, ConfigEntry, FederationMember, Feed, Index, Key, KeyEntry,
-    Migration, Node, NodeCoordinate, PreparedQuery, Replica, Revocation, Service, ServiceCa, Session, Topic, VirtualIp,
+    Migration, Node, NodeCoordinate, PreparedQuery, Replaced, Replica, Revocation, Secret, Service, ServiceCa, Session,
+    Topic, VirtualIp,
 };
 
 /// One piece of the state. Records can be in any order, except that services, sessions and coordinates come after their
@@ -30,7 +31,7 @@ pub enum Record {
     Mark(Topic, Index),
     /// A restore has begun, and this many steps of it arrived.
     Staging(Uuid, u64),
-    /// A record of the state that is being restored.
+    /// A record of the state that the last [`Record::Staging`] or [`Record::Kept`] began.
     Staged(Box<Record>),
     /// A network coordinate of a node. Exists since format 3.
     Coordinate(Arc<NodeCoordinate>),
@@ -64,6 +65,32 @@ pub enum Record {
     LastVirtualIp(u32),
     /// A piece of the history. Archives have only its settings. Exists since format 16.
     History(Box<crate::history::Record>),
+    /// A state that a restore has replaced. Exists since format 22, like the next.
+    Kept(Replaced),
+    /// What the cluster remembers about tokens. Archives don't have it.
+    Tokens(TokenRecord),
+}
+
+/// What the cluster remembers about tokens.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TokenRecord {
+    /// A token that was deleted.
+    Deleted(DeletedToken),
+    /// The secret of the token that was deleted at an index, while that can be undone.
+    Secret(Index, Secret),
+    /// The accessor of a token that came with a different cluster's snapshot.
+    Imported(Uuid),
+}
+
+/// A token that no restore may bring back. When there are too many, the smallest are forgotten first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct DeletedToken {
+    /// Whether an operator had created it. Logins come and go in large numbers, and must not push these out.
+    pub was_static: bool,
+    /// When it was deleted.
+    pub index: Index,
+    /// The [id](crate::SecretDigest::id) of its secret.
+    pub secret_id: Uuid,
 }
 
 /// Something about other datacenters. It belongs to the cluster, so archives don't have it.
@@ -102,6 +129,10 @@ pub const FORMAT_OF_JOINING_LATER: Format = 20;
 
 /// The first format whose commands have [premises](crate::Premise).
 pub const FORMAT_OF_PREMISES: Format = 19;
+
+/// The first format in which a restore can be rolled back, deleted tokens are remembered, and the history keeps old ACL
+/// entries and the last large change. Deleting the key of a lock starts its lock delay.
+pub const FORMAT_OF_ROLLBACKS: Format = 22;
 
 /// The state's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,21 +2,26 @@
 
 use std::sync::Arc;
 
+use uuid::Uuid;
+
 use crate::apply::Staging;
-use crate::{AclEntry, Header, Index, Key, KeyEntry, Record, SessionId, State, Topic};
+use crate::{
+    AclEntry, Header, Index, KeptState, Key, KeyEntry, Record, Replaced, SessionId, State, TokenRecord, Topic,
+};
 
 impl State {
-    /// All records, including those of an unfinished restore. Nodes come before what is on them.
+    /// All records, including those of an unfinished restore and of kept states. Nodes come before what is on them.
     pub fn records(&self) -> impl Iterator<Item = Record> + '_ {
-        let staging = self.staging.as_deref().into_iter().flat_map(|staging| {
-            let begun = Record::Staging(staging.id, staging.steps);
-            std::iter::once(begun).chain(staging.state.own_records().map(|record| Record::Staged(Box::new(record))))
+        let staging = self.staging.iter().map(|staging| (Record::Staging(staging.id, staging.steps), &staging.state));
+        let kept = self.kept.iter().map(|kept| (Record::Kept(kept.replaced), &kept.state));
+        let nested = staging.chain(kept).flat_map(|(head, state)| {
+            std::iter::once(head).chain(state.own_records().map(|record| Record::Staged(Box::new(record))))
         });
-        self.own_records().chain(staging)
+        self.own_records().chain(nested)
     }
 
-    /// All records except those of an unfinished restore.
-    fn own_records(&self) -> impl Iterator<Item = Record> + '_ {
+    /// All records except those of an unfinished restore and of kept states.
+    pub fn own_records(&self) -> impl Iterator<Item = Record> + '_ {
         let Self {
             header,
             keys,
@@ -39,6 +44,7 @@ impl State {
             journal: _,
             timeline: _,
             staging: _,
+            kept: _,
         } = self;
         std::iter::once(Record::Header(*header))
             .chain(self.nodes().cloned().map(Record::Node))
@@ -50,6 +56,12 @@ impl State {
             .chain(queries.iter().cloned().map(Record::Query))
             .chain(acl.iter().map(Record::Acl))
             .chain(acl.bootstrapped.map(Record::AclBootstrap))
+            .chain(
+                acl.deleted
+                    .records()
+                    .chain(acl.imported.keys().copied().map(TokenRecord::Imported))
+                    .map(Record::Tokens),
+            )
             .chain(ca.iter().cloned().map(Record::Ca))
             .chain(roster.iter().cloned().map(Record::Roster))
             .chain(documents.contents.iter().map(|(key, content)| Record::Document(key.clone(), content.clone())))
@@ -87,8 +99,15 @@ pub struct StateBuilder {
     /// The largest key so far.
     last: Option<Key>,
     marks: Vec<(Topic, Index)>,
-    /// The state of an unfinished restore.
-    staging: Option<Box<(Staging, StateBuilder)>>,
+    /// The state of an unfinished restore, and those that restores have replaced.
+    nested: Vec<(Nested, StateBuilder)>,
+}
+
+/// What a state within a state is.
+#[derive(Debug)]
+enum Nested {
+    Staging { id: Uuid, steps: u64 },
+    Kept(Replaced),
 }
 
 impl StateBuilder {
@@ -160,13 +179,12 @@ impl StateBuilder {
             Record::Federation(record) => Arc::make_mut(&mut state.federated).push(*record),
             Record::LockDelay(key, until_ms) => state.keys.delay(key, until_ms),
             Record::Mark(topic, index) => self.marks.push((topic, index)),
-            Record::Staging(id, steps) => {
-                let staging = Staging { id, steps, state: State::new() };
-                self.staging = Some(Box::new((staging, Self::default())));
-            }
+            Record::Tokens(record) => Arc::make_mut(&mut state.acl).load(record),
+            Record::Staging(id, steps) => self.nested.push((Nested::Staging { id, steps }, Self::default())),
+            Record::Kept(replaced) => self.nested.push((Nested::Kept(replaced), Self::default())),
             Record::Staged(record) => {
-                if let Some(staging) = &mut self.staging {
-                    staging.1.push(*record);
+                if let Some((_, builder)) = self.nested.last_mut() {
+                    builder.push(*record);
                 }
             }
         }
@@ -196,10 +214,13 @@ impl StateBuilder {
         for (topic, index) in std::mem::take(&mut self.marks) {
             self.state.mark(&topic, index);
         }
-        self.state.staging = self.staging.map(|staging| {
-            let (staging, builder) = *staging;
-            Arc::new(Staging { state: builder.pause(), ..staging })
-        });
+        for (nested, builder) in self.nested {
+            let state = builder.pause();
+            match nested {
+                Nested::Staging { id, steps } => self.state.staging = Some(Arc::new(Staging { id, steps, state })),
+                Nested::Kept(replaced) => self.state.kept.push(Arc::new(KeptState { replaced, state })),
+            }
+        }
         self.state
     }
 
@@ -246,6 +267,8 @@ fn carried_index(record: &Record) -> Index {
         Record::LockDelay(..)
         | Record::Staging(..)
         | Record::Staged(_)
+        | Record::Kept(_)
+        | Record::Tokens(_)
         | Record::Ca(_)
         | Record::Roster(_)
         | Record::Migration(_)

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::apply::Staging;
+use crate::apply::{KeptState, Staging};
 use crate::history::History;
 use crate::journal::Journal;
 use crate::marks::Marks;
@@ -49,6 +49,8 @@ pub struct State {
     pub(crate) timeline: Table<u64, Index>,
     /// The unfinished restore, which nobody sees until it is complete.
     pub(crate) staging: Option<Arc<Staging>>,
+    /// The states that restores have replaced, oldest first.
+    pub(crate) kept: Vec<Arc<KeptState>>,
 }
 
 /// Two states are equal if their entries are, and if each topic last changed at the same index. What
@@ -73,6 +75,7 @@ impl PartialEq for State {
             && self.migration == other.migration
             && self.history == other.history
             && self.staging == other.staging
+            && self.kept == other.kept
             && self.marks == other.marks
     }
 }
@@ -108,6 +111,17 @@ impl State {
         self.staging.as_deref().map(|staging| (staging.id, staging.steps))
     }
 
+    /// What has arrived of that restore.
+    pub fn staged(&self) -> Option<&Self> {
+        self.staging.as_deref().map(|staging| &staging.state)
+    }
+
+    /// Whether the history or a kept state has something that is too old at this time.
+    pub fn has_expired(&self, now_ms: u64) -> bool {
+        self.history().is_some_and(|history| history.has_expired(now_ms))
+            || self.kept.iter().any(|kept| kept.has_expired(now_ms))
+    }
+
     /// The built-in certificate authority, if there is one yet.
     pub fn ca(&self) -> Option<&Arc<BuiltInCa>> {
         self.ca.as_ref()
@@ -136,6 +150,11 @@ impl State {
     /// The documents of the failover controller, in the order of their keys. No query of a client reads them.
     pub fn documents(&self) -> impl Iterator<Item = (&Key, &Arc<[u8]>)> + use<'_> {
         self.documents.contents.iter()
+    }
+
+    /// One of those documents.
+    pub fn document(&self, key: &Key) -> Option<&Arc<[u8]>> {
+        self.documents.contents.get(key)
     }
 
     /// The index of the last change to a document, or of the last restore; 0 if there was neither.

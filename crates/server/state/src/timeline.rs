@@ -33,6 +33,7 @@ impl State {
         if let Some(history) = self.history.as_mut().filter(|history| history.has_expired(now_ms)) {
             Arc::make_mut(history).expire(now_ms);
         }
+        self.kept.retain(|kept| !kept.has_expired(now_ms));
         self.journal.trim(self.header.clock_ms, JOURNAL_BYTES_MAX);
         let seconds = &mut self.timeline;
         seconds.insert(before, self.header.index);

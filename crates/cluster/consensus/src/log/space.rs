@@ -128,9 +128,20 @@ impl Space {
 
     /// Tries to reserve room for `bytes` of records.
     pub(crate) fn reserve(self: &Arc<Self>, bytes: u64) -> Room {
+        self.reserve_leaving(bytes, 0)
+    }
+
+    /// What ordinary commands leave for those that make the state smaller. Without it, nothing could end a shortage
+    /// that the state itself has caused.
+    pub(crate) fn margin(&self) -> u64 {
+        self.headroom / 4
+    }
+
+    /// Tries to reserve room for `bytes` of records, if `margin` bytes are left after that.
+    pub(crate) fn reserve_leaving(self: &Arc<Self>, bytes: u64, margin: u64) -> Room {
         let bytes = bytes + BATCH_OVERHEAD_BYTES;
         let mut ledger = self.ledger();
-        if ledger.room(self.headroom) >= bytes {
+        if ledger.room(self.headroom + margin) >= bytes {
             ledger.reserved += bytes;
             ledger.missed = None;
             return Room::Reserved(Reservation { space: self.clone(), bytes });

@@ -25,6 +25,7 @@ pub(crate) async fn propose(call: &Call, operation: &Operation) -> Result<Reply,
             "to restore a snapshot into a datacenter of Consul, ask one of its agents, or a server".to_owned(),
         )
         .into()),
+        Operation::Folder(_) => Err(Error::needs_quorate("moving or deleting a large folder in one step")),
         // Servers propose these for themselves.
         Operation::Reap(_)
         | Operation::ActivateFormat(_)

@@ -80,7 +80,7 @@ async fn restore(context: &Context, stream: &mut Box<dyn Stream>, mut piece: Vec
         read.map_err(|error| Refusal::Failed(format!("the snapshot did not arrive: {error}")))?;
         if piece.is_empty() {
             let restored = restore.finish().await.map_err(not_restored)?;
-            tracing::info!(index = restored.index, %client, "snapshot restored");
+            tracing::info!(index = restored.meta.index, %client, "snapshot restored");
             restored.log_losses();
             return Ok(());
         }

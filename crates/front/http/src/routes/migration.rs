@@ -43,13 +43,13 @@ pub(super) async fn save(call: Call) -> Result<Outcome, Refused> {
     Ok(snapshot::send(&call, archive))
 }
 
-pub(super) async fn restore(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn restore(mut call: Call) -> Result<Outcome, Refused> {
     let restore = migrator(&call).await?.restore(epoch(&call)?, call.peer);
     let refused = |error| match error {
         RestoreError::Refused(reason) => Refusal::Conflict(reason).into(),
         other => other.into(),
     };
-    snapshot::receive(call, restore, refused).await
+    snapshot::receive(&mut call, restore, refused).await.map(|_| Outcome::empty())
 }
 
 pub(super) async fn hand_back(call: Call) -> Result<Outcome, Refused> {

@@ -44,6 +44,11 @@ pub(super) const SEARCH_KEYS: &[Parameter] = &[
     text("prefix", "Searches only the keys with this prefix."),
     limit("The most matches, up to 1,000; 100 by default."),
 ];
+const FOLDER: Parameter = text("prefix", "The prefix of the keys.").required();
+const SEEN: Parameter = number("seen", "Fails if one of the keys was written after this index.");
+pub(super) const DELETE_FOLDER: &[Parameter] = &[FOLDER, SEEN];
+pub(super) const MOVE_FOLDER: &[Parameter] =
+    &[FOLDER, text("to", "The prefix that they get instead.").required(), SEEN];
 pub(super) const WRITE_GRID: &[Parameter] =
     &[number("cas", "The grid's `Index`. Required, except with `dry-run`."), DRY_RUN];
 
@@ -236,6 +241,24 @@ pub(super) const UNDO: &[Parameter] = &[
     flag("partial", "Goes ahead without the keys that have a conflict or are missing."),
     DRY_RUN,
 ];
+pub(super) const REVERT: &[Parameter] = &[
+    text("at", "An index or a time.").required(),
+    flag("partial", "Goes ahead without the keys that have a conflict."),
+    DRY_RUN,
+];
+
+// Snapshots.
+
+const REVIVE_TOKENS: Parameter = flag("revive-tokens", "Brings back tokens that were deleted since.");
+
+pub(super) const RESTORE: &[Parameter] = &[
+    flag("force", "Restores a different cluster's snapshot, although this one has data."),
+    REVIVE_TOKENS,
+    flag("report", "Answers with what has changed."),
+];
+pub(super) const PLAN_RESTORE: &[Parameter] = &[REVIVE_TOKENS];
+pub(super) const ROLL_BACK: &[Parameter] =
+    &[number("before", "The index of the restore to go back to before; by default the last."), REVIVE_TOKENS, DRY_RUN];
 
 // ACLs.
 

@@ -4,11 +4,14 @@ use std::io::{self, Write as _};
 
 use bytes::Bytes;
 use flate2::write::GzDecoder;
+use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
-use quorate_node::Restore;
+use quorate_node::{Restore, Restored};
+use quorate_protocol::restore::RestoreOptions;
 use quorate_protocol::{Archive, RestoreError, calls};
 use tokio::sync::mpsc;
 
+use super::restore_plan::{self, PlanView};
 use crate::body::Pace;
 use crate::call::Call;
 use crate::reply::{self, CutShort, Outcome, Refused};
@@ -70,16 +73,32 @@ async fn pass_on(
 }
 
 pub(super) async fn restore(call: Call) -> Result<Outcome, Refused> {
+    let options = RestoreOptions { is_forced: call.parameters.has("force"), ..restore_plan::options(&call) };
+    let is_reported = call.parameters.has("report");
+    upload(call, options, is_reported).await
+}
+
+/// A route of its own, because an agent that doesn't know a parameter would restore the snapshot.
+pub(super) async fn plan(call: Call) -> Result<Outcome, Refused> {
+    let options = RestoreOptions { is_dry_run: true, ..restore_plan::options(&call) };
+    upload(call, options, true).await
+}
+
+async fn upload(mut call: Call, options: RestoreOptions, is_reported: bool) -> Result<Outcome, Refused> {
     let restore = Restore::begin(&call.server.node, &call.parameters.first("dc"), call.caller(), call.peer)?;
-    receive(call, restore, Refused::from).await
+    let restored = receive(&mut call, restore.with_options(options)?, Refused::from).await?;
+    Ok(match &restored.plan {
+        Some(plan) if is_reported => Outcome::Ready(call.json(&PlanView::of_restore(plan, &restored))),
+        _ => Outcome::empty(),
+    })
 }
 
 /// Restores the archive in the request's body.
 pub(super) async fn receive(
-    mut call: Call,
+    call: &mut Call,
     mut restore: Restore,
     refused: fn(RestoreError) -> Refused,
-) -> Result<Outcome, Refused> {
+) -> Result<Restored, Refused> {
     let mut pace = Pace::of_archive(call.server.settings.stall_timeout);
     while let Some(piece) = pace.next_piece(&mut call.body).await? {
         let arrived = tokio::time::Instant::now();
@@ -87,9 +106,11 @@ pub(super) async fn receive(
         pace.extend(arrived.elapsed());
     }
     let restored = restore.finish().await.map_err(refused)?;
-    tracing::info!(index = restored.index, client = %ClientAddress(call.peer), "snapshot restored");
-    restored.log_losses();
-    Ok(Outcome::empty())
+    if restored.plan.as_ref().is_none_or(|plan| plan.is_done) {
+        tracing::info!(index = restored.meta.index, client = %ClientAddress(call.peer), "snapshot restored");
+        restored.log_losses();
+    }
+    Ok(restored)
 }
 
 impl From<RestoreError> for Refused {
@@ -97,6 +118,7 @@ impl From<RestoreError> for Refused {
         match error {
             RestoreError::Propose(error) => error.into(),
             RestoreError::TooLarge { .. } => Self::too_large(error.to_string()),
+            RestoreError::Foreign(_) => Self { status: StatusCode::CONFLICT, text: error.to_string().into() },
             other => Self::internal(format!("failed to restore the snapshot: {other}")),
         }
     }

@@ -14,11 +14,11 @@ use super::parameters as takes;
 use super::verb::{Entry, delete, get, post, put};
 use super::{
     agent, agent_checks, agent_control, agent_health, agent_host, agent_metrics, agent_services, changes, datacenters,
-    doctor, envoys, explain_connection, explain_dns, failover, grid, history, inspect, migration, openapi,
+    doctor, envoys, explain_connection, explain_dns, failover, folders, grid, history, inspect, migration, openapi,
 };
 use super::{
     authorize, autopilot, ca, catalog, cluster, config, coordinate, event, health, intentions, keyring, kv, pool,
-    query, raft, service_ca, session, snapshot, status, summary, txn, upgrade,
+    query, raft, restore_plan, service_ca, session, snapshot, status, summary, txn, upgrade,
 };
 use crate::query::declared::Group::{Blocking, Consistency, Datacenter, Discovery};
 
@@ -191,7 +191,19 @@ const SERVED: &[Entry] = &[
         "/v1/snapshot",
         &[
             get(To(Acl, Write), run!(snapshot::save)).reading(),
-            put(Cluster(Acl, Write), run!(snapshot::restore)).in_datacenter().body(),
+            put(Cluster(Acl, Write), run!(snapshot::restore)).in_datacenter().with(takes::RESTORE).body(),
+        ],
+    ),
+    // Our own.
+    (
+        "/v1/snapshot/plan",
+        &[put(Cluster(Acl, Write), run!(snapshot::plan)).in_datacenter().with(takes::PLAN_RESTORE).body()],
+    ),
+    (
+        "/v1/snapshot/rollback",
+        &[
+            put(To(Acl, Write), run!(restore_plan::roll_back)).in_datacenter().with(takes::ROLL_BACK),
+            delete(To(Acl, Write), run!(restore_plan::discard)).in_datacenter(),
         ],
     ),
     ("/v1/status/leader", &[get(Nothing, run!(status::leader)).in_datacenter()]),
@@ -217,6 +229,8 @@ const FOR_UI: &[Entry] = &[
         &[get(To(Service, Read), run!(explain_connection::explain)).reading().with(takes::EXPLAIN_CONNECTION)],
     ),
     ("/v1/explain/dns/", &[get(Sees(Service), run!(explain_dns::explain)).reading()]),
+    ("/v1/folder/delete", &[put(To(Key, Write), run!(folders::delete)).in_datacenter().with(takes::DELETE_FOLDER)]),
+    ("/v1/folder/move", &[put(To(Key, Write), run!(folders::relocate)).in_datacenter().with(takes::MOVE_FOLDER)]),
     (
         "/v1/grid/",
         &[
@@ -236,6 +250,7 @@ const HISTORY: &[Entry] = &[
     ("/v1/history/config/", &[get(To(Service, Read), run!(history::config_versions)).reading().with(takes::VERSIONS)]),
     ("/v1/history/kv/", &[get(To(Key, Read), run!(history::key_versions)).reading().with(takes::VERSIONS)]),
     ("/v1/history/purge/", &[put(To(Operator, Write), run!(history::purge)).in_datacenter()]),
+    ("/v1/history/revert/", &[put(To(Key, Write), run!(history::revert)).in_datacenter().with(takes::REVERT)]),
     ("/v1/history/timeline", &[get(Sees(Key), run!(history::timeline)).reading().with(takes::TIMELINE)]),
     ("/v1/history/undo/", &[put(To(Key, Write), run!(history::undo)).in_datacenter().with(takes::UNDO)]),
     (

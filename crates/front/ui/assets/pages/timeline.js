@@ -72,7 +72,7 @@ function item(event, restored) {
   const { Index, Kind, Text, To, Output, Count } = event;
   const href = addressOf(event);
   const run = `${event.Thinned ? "at least " : ""}${count(Count, "change")} in ${lengthOfRun(event)}`;
-  const canUndo = (event.Keys > 0 || Kind === "config") && Index > (restored?.Index ?? 0);
+  const canUndo = (event.Keys > 0 || Kind === "config" || Kind === "acl") && Index > (restored?.Index ?? 0);
   const undone = Count > 1 ? `${Text}. Only the last of these ${Count} changes is undone.` : Text;
   return html`
     <li key="${Index} ${Text}">
@@ -86,7 +86,7 @@ function item(event, restored) {
       </div>
       <div class="line muted">
         <span>${time(event.Time)} · index ${Index}</span>
-        ${by(event.Author)}
+        ${by(event)}
         ${Output && html`<span>${shorten(plain(Output), OUTPUT_CHARACTERS_MAX)}</span>`}
       </div>
     </li>

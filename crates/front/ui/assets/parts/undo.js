@@ -13,7 +13,14 @@ const CONFLICTS = new Map([
   ["read-only", "it is a copy from a different datacenter"],
   ["ephemeral", "it was to go with its session, so its owner must write it again"],
   ["only-lock", "it only lost its lock, and no lock comes back"],
+  ["only-copy", "it may be the only copy of a moved value whose old key doesn't come back"],
+  ["in-use", "tokens or roles link to it by now"],
 ]);
+
+const ACL_KINDS = ["token", "policy", "role", "binding-rule", "auth-method"];
+
+/** @param {UndoReport} report */
+const commandOf = ({ Kind }) => (ACL_KINDS.includes(Kind) ? "acl undo" : Kind ? "config undo" : "kv undo");
 
 /** @param {UndoReport} report */
 function preview({ Kind, Steps, Possible, Conflicts, Missing, ChangedCatalog }) {
@@ -43,12 +50,13 @@ export const undo = (index, text) => ({
     const path = `history/undo/${index}`;
     /** @type {UndoReport} */
     const report = await perform(call("PUT", path, { "dry-run": true }));
+    if (!report.Steps.length) throw new Error("This change is already taken back.");
     const { Conflict } = report.Steps[0];
     if (!report.Possible) throw new Error(`This can't be taken back: ${CONFLICTS.get(Conflict) ?? Conflict}.`);
     const partial = report.Conflicts + report.Missing > 0 ? "true" : "";
     return {
       calls: [call("PUT", path, { partial })],
-      command: command(report.Kind ? "config undo" : "kv undo", partial ? ["-partial"] : [], [String(index)]),
+      command: command(commandOf(report), partial ? ["-partial"] : [], [String(index)]),
       preview: preview(report),
       async run([request]) {
         /** @type {UndoReport} */

@@ -20,9 +20,12 @@ const WORDS = new Map([
   ["included", "no longer excluded from the history"],
 ]);
 
-/** @param {string} author */
-export const by = (author) =>
-  author && html`<span class="muted">by ${author === "cluster" ? "the servers" : html`token ${code(author)}`}</span>`;
+/** @param {{Author: string, AuthorName: string}} change */
+export function by({ Author, AuthorName }) {
+  if (AuthorName) return html`<span class="muted" title="Token ${Author}">by ${AuthorName}</span>`;
+  const author = Author === "cluster" ? "the servers" : html`token ${code(Author)}`;
+  return Author && html`<span class="muted">by ${author}</span>`;
+}
 
 /** @param {Versions} found */
 function reach({ Excluded, Thinned, Horizon }) {
@@ -57,7 +60,7 @@ export function VersionList({ path, textOf, actions }) {
           <div class="line">
             <strong>${WORDS.get(version.Action) ?? version.Action}</strong>
             <span class="muted">${version.Time && `${time(version.Time)} · `}index ${version.Index}</span>
-            ${by(version.Author)}
+            ${by(version)}
             <div class="actions">${actions(version, at === 0)}</div>
           </div>
           ${found.ValuesShown && change(version, found.Versions[at + 1], textOf)}

@@ -37,6 +37,7 @@ const AGENT_TOKENS: &[(&str, &str)] = &[
 pub(super) async fn run(command: AclCommand) -> Result<(), Failure> {
     match command {
         AclCommand::Bootstrap(flags) => bootstrap(flags).await,
+        AclCommand::Undo(flags) => super::history::undo_acl(flags).await,
         AclCommand::Token(command) => token::run(command).await,
         AclCommand::Policy(command) => policy::run(command).await,
         AclCommand::Role(command) => role::run(command).await,

@@ -6,7 +6,6 @@ use quorate_api::acl::{Authorization, AuthorizationRequest};
 use quorate_api::client::{Client, Error, Query};
 use serde::Deserialize;
 
-use super::acl::routes::ANONYMOUS_ACCESSOR;
 use super::output::note;
 
 /// The status of the ACL routes while ACLs are off.
@@ -60,9 +59,8 @@ async fn is_told_of_filters(client: &Client) -> bool {
         accessor: String,
     }
     match client.raw_get("/v1/acl/token/self", &[], &Query::default()).await {
-        Ok(answer) if answer.status == 200 => {
-            quorate_json::from_slice::<Own>(&answer.body).is_ok_and(|own| own.accessor != ANONYMOUS_ACCESSOR)
-        }
+        Ok(answer) if answer.status == 200 => quorate_json::from_slice::<Own>(&answer.body)
+            .is_ok_and(|own| own.accessor != quorate_state::ANONYMOUS_TOKEN.to_string()),
         Ok(answer) => answer.status == ACLS_OFF,
         Err(_) => false,
     }

@@ -48,6 +48,7 @@ mod snapshot;
 mod snapshot_agent;
 mod snapshot_decode;
 mod snapshot_inspect;
+mod snapshot_restore;
 mod systemd;
 mod tls;
 mod upgrade;
@@ -75,9 +76,11 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Kv(KvCommand::Export(flags)) => kv_transfer::export(flags).await,
         Command::Kv(KvCommand::Import(flags)) => kv_transfer::import(flags).await,
         Command::Kv(KvCommand::History(flags)) => history::of_key(flags).await,
+        Command::Kv(KvCommand::Revert(flags)) => history::revert_keys(flags).await,
         Command::Kv(KvCommand::Undo(flags)) => history::undo_keys(flags).await,
         Command::Snapshot(SnapshotCommand::Save(flags)) => snapshot::save(flags).await,
-        Command::Snapshot(SnapshotCommand::Restore(flags)) => snapshot::restore(flags).await,
+        Command::Snapshot(SnapshotCommand::Restore(flags)) => snapshot_restore::restore(flags).await,
+        Command::Snapshot(SnapshotCommand::Rollback(flags)) => snapshot_restore::roll_back(flags).await,
         Command::Snapshot(SnapshotCommand::Agent(flags)) => Box::pin(snapshot_agent::run(*flags, agent)).await,
         Command::Snapshot(SnapshotCommand::Inspect(flags)) => snapshot_inspect::inspect(&flags),
         Command::Snapshot(SnapshotCommand::Decode(flags)) => snapshot_decode::decode(flags),

@@ -104,6 +104,19 @@ pub(super) fn note_block(text: impl AsRef<str>) {
     let _ = writeln!(io::stderr().lock(), "{}", printable::block(text.as_ref()));
 }
 
+/// Whether there is somebody to ask.
+pub(super) fn can_ask() -> bool {
+    std::io::IsTerminal::is_terminal(&std::io::stdin())
+}
+
+/// Asks whether to go ahead, and fails unless the answer is yes.
+pub(super) fn confirm() -> Result<(), Failure> {
+    let mut answer = String::new();
+    let asked = std::io::stderr().write_all(b"Go ahead? [y/N] ").and_then(|()| std::io::stdin().read_line(&mut answer));
+    let is_confirmed = asked.is_ok() && matches!(&*answer.trim().to_lowercase(), "y" | "yes");
+    if is_confirmed { Ok(()) } else { Err(Failure::new("Nothing was changed")) }
+}
+
 /// The argument of a command that takes one at most.
 pub(super) fn at_most_one(arguments: Vec<OsString>) -> Result<Option<OsString>, Failure> {
     let count = arguments.len();

@@ -1,13 +1,12 @@
-//! `snapshot save` and `snapshot restore`.
+//! `snapshot save`, and reading the files of snapshots.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
-use std::io::{self, Read, Seek, Write};
+use std::io::{self, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use quorate_api::client::SnapshotStream;
-use quorate_node::unusable;
 use quorate_protocol::archive::{ArchiveError, ArchiveReader, Next};
 use quorate_state::Record;
 
@@ -60,32 +59,8 @@ async fn save_as(mut snapshot: SnapshotStream, unverified: &Path, path: &Path) -
     File::open(directory).and_then(|directory| directory.sync_all()).map_err(Failure::of(&renamed))
 }
 
-/// Replaces the state with that of a file. The whole file is checked before it is sent, so a damaged one never reaches
-/// a server. Entries that Quorate does not support yet are counted, and those that it can't use are named.
-pub(super) async fn restore(flags: SnapshotFlags) -> Result<(), Failure> {
-    let path = file_of(flags.arguments)?;
-    let client = flags.http.client().await?;
-    let mut file = File::open(&path).map_err(|error| cannot_open(&path, &error))?;
-    let mut left_out: BTreeMap<&str, u64> = BTreeMap::new();
-    let mut failing = Vec::new();
-    let count = |next: &Next, records: &[Record]| {
-        failing.extend(records.iter().filter_map(unusable));
-        if let Next::Entry { left_out: Some(what), .. } = next {
-            *left_out.entry(what).or_default() += 1;
-        }
-    };
-    read_archive(&mut file, count).map_err(Failure::of("Error reading snapshot"))?;
-    let metadata = file.rewind().and_then(|()| file.metadata()).map_err(Failure::of("Error reading snapshot"))?;
-    client.snapshot_restore(file, metadata.len()).await.map_err(Failure::of("Error restoring snapshot"))?;
-    print("Restored snapshot")?;
-    if !left_out.is_empty() {
-        print(format!("Not restored, because Quorate does not support them yet: {}", listed(&left_out)))?;
-    }
-    failing.iter().try_for_each(|failure| print(format!("Restored, but {failure}")))
-}
-
 /// Kinds of entries with their counts, in one line.
-pub(super) fn listed(things: &BTreeMap<&str, u64>) -> String {
+pub(super) fn listed(things: &BTreeMap<impl std::fmt::Display, u64>) -> String {
     let things: Vec<String> = things.iter().map(|(what, count)| format!("{count} {what}")).collect();
     things.join(", ")
 }

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 
+use quorate_api::acl::Time;
 use quorate_protocol::archive::{Kind, Meta as ArchiveMeta, Next};
 use quorate_state::Record;
 use serde::Serialize;
 
+use super::history::seconds;
 use super::output::{Failure, columns, print_block, print_raw};
 use super::snapshot::{cannot_open, file_of, listed, read_archive};
 use crate::flags::SnapshotInspectFlags;
@@ -38,6 +40,14 @@ struct Meta {
     term: u64,
     /// The version of this metadata.
     version: u64,
+    /// The id of the cluster that saved it. Consul has neither this nor the next two.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    cluster: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    datacenter: String,
+    /// When it was saved.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    time: String,
 }
 
 /// A group of entries.
@@ -115,11 +125,12 @@ impl<'a> Tally<'a> {
     }
 
     fn contents(self) -> Contents {
-        let ArchiveMeta { version, id, index, term, size, .. } = self.meta;
+        let time = self.meta.saved_ms().map(|ms| seconds(Time::from_ms(ms))).unwrap_or_default();
+        let ArchiveMeta { version, id, index, term, size, cluster, datacenter } = self.meta;
         let stats = shares(self.kinds);
         let keys = shares(self.keys);
         Contents {
-            meta: Meta { id, size, index, term, version },
+            meta: Meta { id, size, index, term, version, cluster, datacenter, time },
             total_size: stats.iter().map(|share| share.sum).sum(),
             keys_size: keys.iter().map(|share| share.sum).sum(),
             stats,
@@ -137,7 +148,7 @@ fn shares(tally: BTreeMap<impl Into<String>, (usize, usize)>) -> Vec<Share> {
 }
 
 fn pretty(contents: &Contents) -> String {
-    let Meta { id, size, index, term, version } = &contents.meta;
+    let Meta { id, size, index, term, version, cluster, datacenter, time } = &contents.meta;
     let row = |name: &str, value: String| vec![name.to_owned(), value];
     let meta = [
         row("ID", id.clone()),
@@ -146,7 +157,10 @@ fn pretty(contents: &Contents) -> String {
         row("Term", term.to_string()),
         row("Version", version.to_string()),
     ];
-    let mut text = columns(&meta, " ", GAP);
+    let origin = [("Cluster", cluster), ("Datacenter", datacenter), ("Time", time)];
+    let origin =
+        origin.into_iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| row(name, value.clone()));
+    let mut text = columns(&Vec::from_iter(meta.into_iter().chain(origin)), " ", GAP);
     text.push_str("\n\n");
     text.push_str(&table("Type", &contents.stats, contents.total_size));
     if let Some(keys) = &contents.key_stats {
@@ -199,7 +213,7 @@ mod tests {
     fn contents_are_laid_out_as_consuls_are() {
         let share = |name: &str, sum, count| Share { name: name.to_owned(), sum, count };
         let contents = Contents {
-            meta: Meta { id: "173-5".to_owned(), size: 7803, index: 173, term: 2, version: 1 },
+            meta: Meta { id: "173-5".to_owned(), size: 7803, index: 173, term: 2, version: 1, ..Meta::default() },
             stats: vec![share("Service", 5717, 12), share("KVS", 254, 3)],
             key_stats: Some(vec![share("locked", 112, 1)]),
             total_size: 5971,

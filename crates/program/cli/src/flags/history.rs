@@ -6,11 +6,11 @@ use clap::{Args, Subcommand};
 
 use super::{AgentFlags, HttpFlags, go_bool, go_count, go_uint};
 
-/// The help of the command that undoes changes to `kv`, `config` or `intention`.
+/// The help of the command that undoes changes to `kv`, `config`, `intention` or `acl`.
 pub(super) fn undo_help(parent: &str) -> String {
     format!(
-        "INDEX is that of the change, as `timeline` and `history` print it. This shows its plan, and on a terminal asks\n\
-        before it goes on. It changes all or nothing, and refuses what has changed since.\n\n\
+        "INDEX is that of the change, as `timeline` prints it. This shows its plan, and on a terminal asks before it\n\
+        goes on. It changes all or nothing, and refuses what is no longer as the change left it.\n\n\
         Examples: quorate {parent} undo -dry-run 844\n          quorate {parent} undo 844"
     )
 }
@@ -136,8 +136,9 @@ pub(crate) struct ConfigHistoryFlags {
     pub(crate) versions: VersionsFlags,
 }
 
+/// Whether to carry out a plan, and where.
 #[derive(Debug, Args)]
-pub(crate) struct UndoFlags {
+pub(crate) struct PlanFlags {
     /// Only print the plan.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) dry_run: Option<bool>,
@@ -146,6 +147,12 @@ pub(crate) struct UndoFlags {
     pub(crate) yes: Option<bool>,
     #[command(flatten)]
     pub(crate) agent: AgentFlags,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct UndoFlags {
+    #[command(flatten)]
+    pub(crate) plan: PlanFlags,
     /// The index of the change.
     #[arg(value_name = "INDEX")]
     pub(crate) arguments: Vec<OsString>,
@@ -161,4 +168,22 @@ pub(crate) struct KvUndoFlags {
     pub(crate) prefix: String,
     #[command(flatten)]
     pub(crate) undo: UndoFlags,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct KvRevertFlags {
+    /// The index or the time to go back to, or how long ago, such as 15m.
+    #[arg(long, value_name = "MOMENT")]
+    pub(crate) as_of: Option<String>,
+    /// Put back all keys.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) all: Option<bool>,
+    /// Go ahead without the keys that can't be put back.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) partial: Option<bool>,
+    #[command(flatten)]
+    pub(crate) plan: PlanFlags,
+    /// The prefix.
+    #[arg(value_name = "PREFIX")]
+    pub(crate) arguments: Vec<OsString>,
 }

@@ -27,6 +27,7 @@ mod migrate;
 mod operator;
 mod proxy;
 mod redirect;
+mod restore;
 mod rules;
 mod snapshot_agent;
 mod tls;
@@ -61,6 +62,7 @@ pub(crate) use self::migrate::*;
 pub(crate) use self::operator::*;
 pub(crate) use self::proxy::ProxyFlags;
 pub(crate) use self::redirect::RedirectFlags;
+pub(crate) use self::restore::*;
 pub(crate) use self::snapshot_agent::SnapshotAgentFlags;
 pub(crate) use self::tls::*;
 pub(crate) use self::values::{go_bool, go_count, go_duration, go_int, go_port, go_uint, key_value};
@@ -255,6 +257,10 @@ pub(crate) enum AclCommand {
     #[command(after_help = "Example: quorate acl bootstrap")]
     #[command(override_usage = "quorate acl bootstrap [OPTIONS] [FILE]")]
     Bootstrap(BootstrapFlags),
+    /// Takes back one change to a token, a policy, a role or a binding rule.
+    #[command(after_help = history::undo_help("acl"))]
+    #[command(override_usage = "quorate acl undo [OPTIONS] INDEX")]
+    Undo(UndoFlags),
     /// Manages tokens, the secrets that requests carry.
     #[command(subcommand, after_help = "Example: quorate acl token create -policy-name=web")]
     Token(TokenCommand),
@@ -320,6 +326,13 @@ pub(crate) enum KvCommand {
     #[command(after_help = history::undo_help("kv"))]
     #[command(override_usage = "quorate kv undo [OPTIONS] INDEX")]
     Undo(KvUndoFlags),
+    /// Puts all keys with a prefix back as they were, in one write.
+    #[command(
+        after_help = "Keys that were created since are deleted. This shows its plan, and on a terminal asks before it goes on.\n\n\
+        Examples: quorate kv revert -dry-run -as-of=15m config/\n          quorate kv revert -as-of=843 config/"
+    )]
+    #[command(override_usage = "quorate kv revert [OPTIONS] -as-of=MOMENT PREFIX")]
+    Revert(KvRevertFlags),
 }
 
 /// What to do with snapshots.
@@ -330,10 +343,17 @@ pub(crate) enum SnapshotCommand {
     #[command(override_usage = "quorate snapshot save [OPTIONS] FILE")]
     Save(SnapshotFlags),
     /// Replaces the servers' state with that of a snapshot.
-    #[command(after_help = "Everything that was written after the snapshot is lost, including tokens.\n\n\
-        Example: quorate snapshot restore backup.snap")]
+    #[command(
+        after_help = "This shows what changes, and on a terminal asks first. Deleted tokens stay deleted, and those of\n\
+        agents and operators stay. `snapshot rollback` goes back to the state before.\n\n\
+        Examples: quorate snapshot restore -dry-run backup.snap\n          quorate snapshot restore backup.snap"
+    )]
     #[command(override_usage = "quorate snapshot restore [OPTIONS] FILE")]
-    Restore(SnapshotFlags),
+    Restore(RestoreFlags),
+    /// Goes back to the state before a restore.
+    #[command(after_help = "The servers keep that state for seven days. A rollback can be rolled back too.\n\n\
+        Examples: quorate snapshot rollback -dry-run\n          quorate snapshot rollback")]
+    Rollback(RollbackFlags),
     /// Prints what a snapshot contains.
     #[command(after_help = "Example: quorate snapshot inspect -kvdetails backup.snap")]
     #[command(override_usage = "quorate snapshot inspect [OPTIONS] FILE")]

@@ -49,6 +49,8 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
         | Record::Mark(..)
         | Record::Staging(..)
         | Record::Staged(_)
+        | Record::Kept(_)
+        | Record::Tokens(_)
         | Record::Federation(_)
         | Record::Migration(_)
         | Record::History(_)

@@ -201,6 +201,7 @@ pub(super) fn is_void(operation: &Operation, state: &State) -> bool {
         | Operation::SetServiceCa(_)
         | Operation::AdvanceIndex
         | Operation::SetManualIps(..)
+        | Operation::Folder(_)
         | Operation::History(_)
         | Operation::Migrate(..)
         | Operation::Config(_)
@@ -281,6 +282,9 @@ impl<'a> Needs<'a> {
             Operation::QueryUpdate(query) => self.query(query).and_then(|()| self.stored_query(query.id)),
             Operation::QueryDelete(id) => self.stored_query(*id),
             Operation::SetManualIps(..) => self.permissions.require(Resource::Mesh, Write, ""),
+            Operation::Folder(change) => std::iter::once(&change.prefix)
+                .chain(&change.target)
+                .try_for_each(|prefix| all_keys(self.permissions, Write, prefix)),
             Operation::Restore(_) => self.permissions.require(Resource::Acl, Write, ""),
             // No rule grants these.
             Operation::Txn(_)

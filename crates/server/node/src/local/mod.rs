@@ -56,6 +56,11 @@ pub(crate) trait Keyholder: Send + Sync {
 pub(crate) type UseKeys = Box<dyn Fn(u64, &Keyring, Option<&Arc<FederationAccess>>) + Send + Sync>;
 
 impl Local {
+    /// The id of its cluster, once it has one.
+    pub(crate) fn cluster_id(&self) -> Option<uuid::Uuid> {
+        self.cluster.get().and_then(|id| *id.borrow())
+    }
+
     pub(crate) fn name(&self) -> &str {
         &self.name
     }

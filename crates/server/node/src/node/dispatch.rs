@@ -35,6 +35,9 @@ impl Node {
                 let index = self.store.published().index().max(1);
                 Reply::Archive(Archive { index, freshness, pieces: server.save_archive([].into()) })
             }
+            Body::Restore(request) => {
+                Reply::Restore(Box::pin(self.replace_state(&permissions, *request, wait)).await?.into())
+            }
             Body::Status(StatusFreshness::Local) => Reply::Status(Box::new(self.status())),
             Body::Status(StatusFreshness::After(consistency)) => {
                 Reply::Status(Box::new(self.role.require_server()?.status_after(*consistency, wait).await?))

@@ -6,7 +6,8 @@
 use std::sync::Arc;
 
 use quorate_protocol::history::{
-    self, Failure, HistoryError, HistoryReply, HistoryRequest, HistoryStatus, Planned, UndoReport, UndoRequest,
+    self, Failure, HistoryError, HistoryReply, HistoryRequest, HistoryStatus, Planned, RevertRequest, UndoReport,
+    UndoRequest,
 };
 use quorate_protocol::{Consistency, Permissions, Refusal, Reply};
 use quorate_state::history::Operation;
@@ -61,7 +62,19 @@ impl Node {
             }
             HistoryRequest::Status => self.history_status()?,
             HistoryRequest::Load => HistoryReply::Load(self.leader.ask_load(wait).await.map_err(Refusal::from)?),
-            HistoryRequest::Undo(request) => HistoryReply::Undo(self.undo(permissions, request, wait).await?),
+            HistoryRequest::Undo(request) => {
+                let UndoRequest { allows_partial, is_dry_run, .. } = request;
+                let local = self.local.clone();
+                let plan = move |state: &State, it: &Permissions| request.plan(state, it, local.site());
+                let accepts = |report: &UndoReport| !is_dry_run && report.is_acceptable(allows_partial);
+                HistoryReply::Undo(self.undo(permissions, plan, accepts, wait).await?)
+            }
+            HistoryRequest::Revert(request) => {
+                let RevertRequest { allows_partial, is_dry_run, .. } = request;
+                let plan = move |state: &State, it: &Permissions| request.plan(state, it);
+                let accepts = |report: &UndoReport| !is_dry_run && report.is_acceptable(allows_partial);
+                HistoryReply::Undo(self.undo(permissions, plan, accepts, wait).await?)
+            }
             HistoryRequest::Configure(change) => {
                 let settings = history::of(&self.store.published())?.settings().changed_by(&change);
                 settings.map_err(|invalid| HistoryError::Invalid(invalid.to_string()))?;
@@ -101,27 +114,21 @@ impl Node {
         Ok(HistoryReply::Status(HistoryStatus::of(history::of(&self.store.published())?)))
     }
 
+    /// Makes a plan, and carries it out if its report is accepted.
     async fn undo(
         &self,
         permissions: &Permissions,
-        request: UndoRequest,
+        plan: impl FnOnce(&State, &Permissions) -> Result<(UndoReport, Planned), Failure> + Send + 'static,
+        accepts: impl FnOnce(&UndoReport) -> bool,
         wait: LeaderWait,
     ) -> Result<UndoReport, Failure> {
         self.role.lead(wait).await.map_err(Refusal::from)?;
-        let plan = {
-            let request = request.clone();
-            let local = self.local.clone();
-            move |state: &State, permissions: &Permissions| request.plan(state, permissions, local.site())
-        };
         let (mut report, planned) = self.scan(Lane::Undo, permissions, plan).await?;
-        if !request.accepts(&report) {
+        if !accepts(&report) {
             return Ok(report);
         }
-        let index = request.undo.index;
         match planned {
-            Planned::Keys => {
-                self.change_history(permissions, Operation::Undo(request.undo, report.possible), wait).await?
-            }
+            Planned::Command(operation) => self.change_history(permissions, operation, wait).await?,
             Planned::Config(revert) => {
                 let reverted = self.config_writer.revert(permissions, revert, wait).await;
                 if !reverted.map_err(|refusal| refusal.rejected_as(Refusal::Invalid))?.is_done {
@@ -130,7 +137,7 @@ impl Node {
             }
         }
         info!(
-            index,
+            index = report.index,
             steps = report.possible,
             accessor = permissions.accessor().map(tracing::field::display),
             "change undone"

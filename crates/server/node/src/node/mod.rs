@@ -7,6 +7,7 @@ mod encoded;
 pub(crate) mod handle;
 mod history;
 mod pipeline;
+mod replace;
 pub(crate) mod restore;
 mod standby;
 

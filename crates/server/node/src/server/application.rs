@@ -47,6 +47,9 @@ impl Replicated {
         self.reported = entry.index;
         let index = entry.index;
         let accessor = if let Author::Token(accessor) = entry.author { Some(display(accessor)) } else { None };
+        // The last large change has only a gap in its log.
+        let entry =
+            self.state.history().and_then(|history| history.entries_at(Log::Keys, index).next()).unwrap_or(entry);
         match (&entry.what, entry.what.event()) {
             (What::Key(KeyChange { keys_in_command: keys @ KEYS_MANY.., .. }), _) => {
                 info!(index, keys, accessor, "one write changed or deleted many keys");

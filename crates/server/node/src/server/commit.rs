@@ -164,6 +164,7 @@ impl Server {
         };
         // This server applies the original command; only the others decode it.
         let command = Proposal::with_bytes(command, bytes);
+        let command = if operation.frees_room() { command.freeing_room() } else { command };
         match self.consensus.propose_in_term(command, term.unwrap_or(stamped_in)).await {
             // This server was elected again meanwhile. The command needs a timestamp of the new term.
             Err(ProposeError::NotLeader { leader: Some((id, _)) }) if id == self.local.id && term.is_none() => {

@@ -31,10 +31,12 @@ mod save;
 mod shown;
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use quorate_base::disk::OpenMode;
 use quorate_base::panics::contain;
 use quorate_consensus::{Consensus, NodeId, Role, Rpc, RpcError, RpcReply, StartError, Transport};
 use quorate_gossip::Gossip;
@@ -71,6 +73,8 @@ pub(crate) struct Server {
     pub(crate) shown: Arc<Shown>,
     pub(crate) gate: Gate,
     read_indices: ReadIndices,
+    /// Where the log and the Raft snapshots are.
+    directory: PathBuf,
     /// The longest that the leader can be silent before a server may start an election.
     pub(crate) election_timeout: Duration,
     /// Held while a server is added or a format is activated. Otherwise a server might join that can't read what is
@@ -89,6 +93,7 @@ impl Server {
         gossip: Option<Gossip>,
     ) -> Result<Arc<Self>, StartError> {
         let election_timeout = Duration::from_millis(settings.election_ms_max);
+        let directory = settings.directory.clone();
         let gate = Gate::start(&local.host, &settings.metrics);
         let application = Replicated::new(local.host.clone(), store.clone());
         let consensus = Consensus::start(settings, local.host.clone(), transport, application).await?;
@@ -105,6 +110,7 @@ impl Server {
             shown,
             gate,
             read_indices,
+            directory,
             election_timeout,
             joining,
         }))
@@ -131,6 +137,20 @@ impl Server {
         self.consensus.handle(from, rpc).await
     }
 
+    /// How many bytes the log and the Raft snapshots take, plus those that are free beside them; `None` if the disk
+    /// doesn't say.
+    pub(crate) async fn disk_room(&self) -> Option<u64> {
+        let disk = self.local.host.disk.clone();
+        let directory = self.directory.clone();
+        let measure = move || {
+            let length = |name: &String| disk.open(&directory.join(name), OpenMode::Read)?.length();
+            // A file may have been removed since it was listed.
+            let used: u64 = disk.list(&directory).ok()?.iter().filter_map(|name| length(name).ok()).sum();
+            Some(disk.usage(&directory).ok()?.free_bytes.saturating_add(used))
+        };
+        self.local.host.offload(measure).await?
+    }
+
     /// Whether it has no log, and so no data from its cluster yet.
     pub(crate) fn has_no_log(&self) -> bool {
         self.consensus.progress().last_log.is_none()
@@ -141,7 +161,7 @@ impl Server {
     pub(crate) fn save_archive(&self, unchecked: BTreeSet<String>) -> mpsc::Receiver<Bytes> {
         let origin = Origin {
             datacenter: self.local.datacenter.clone(),
-            cluster: self.local.cluster.get().and_then(|id| *id.borrow()),
+            cluster: self.local.cluster_id(),
             term: self.consensus.status().borrow().term,
         };
         let (pieces, receiver) = mpsc::channel(ARCHIVE_PIECES_WAITING);

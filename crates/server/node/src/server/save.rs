@@ -32,7 +32,7 @@ pub(crate) async fn save(
     let is_kept = |record: &Record| !matches!(record, Record::Check(it) if it.id == MEMBERSHIP_CHECK && unchecked.contains(&it.node));
     let created_ms = host.wall.now_ms();
     let mut contents = Contents::new(&origin.datacenter, state.index()).of_cluster(origin.cluster);
-    let mut records = state.records().filter(is_kept);
+    let mut records = state.own_records().filter(is_kept);
     let mut records_bytes = 0;
     while let Some(batch) = next_batch(&mut records).filter(|_| !pieces.is_closed()) {
         records_bytes += (batch.len() * RECORD_BYTES) as u64;
@@ -49,7 +49,7 @@ pub(crate) async fn save(
     }
     // Compressing into memory does not fail.
     let mut archive = ArchiveWriter::begin(contents, origin.term, created_ms).ok()?;
-    let mut records = state.records().filter(is_kept);
+    let mut records = state.own_records().filter(is_kept);
     while let Some(batch) = next_batch(&mut records) {
         let there = state.clone();
         let write = move || {

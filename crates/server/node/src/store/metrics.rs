@@ -130,7 +130,7 @@ impl Metrics {
             Operation::Register(_) => &kinds.register,
             Operation::Deregister(_) => &kinds.deregister,
             Operation::Reap(_) => &kinds.reap,
-            Operation::Restore(RestoreStep::Commit { .. }) => &kinds.restore,
+            Operation::Restore(RestoreStep::Commit { .. } | RestoreStep::Replace(_)) => &kinds.restore,
             Operation::UpdateCoordinates(_) => &kinds.coordinates,
             Operation::SetAutopilot(..) => &kinds.autopilot,
             Operation::QueryCreate(_) => &kinds.query_create,
@@ -144,6 +144,7 @@ impl Metrics {
             | Operation::SetServiceCa(_)
             | Operation::AdvanceIndex
             | Operation::SetManualIps(..)
+            | Operation::Folder(_)
             | Operation::History(_)
             | Operation::Migrate(..)
             | Operation::Config(_)

@@ -1,5 +1,6 @@
 //! The layout of the history, since format 16.
 
+use quorate_state::AclEntry;
 use quorate_state::history::*;
 
 use super::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
@@ -11,11 +12,21 @@ wire_enum!(Operation {
     4 = Note(event),
     5 = Expire,
     6 = KeepValuesIfNew,
+    7 = TakeBack(undo, keys) since 22,
+    8 = Revert(undo, keys) since 22,
+    9 = TakeBackAcl(index) since 22,
+    10 = FitDisk(limit) since 22,
 });
 wire_struct!(SettingsChange { keeps_values, bytes_max, age_max_ms, exclude, include });
 wire_struct!(Undo { index, prefix });
 
-wire_enum!(Record { 1 = Settings(settings), 2 = Log(log, horizon, added_bytes), 3 = Entry(log, entry) });
+wire_enum!(Record {
+    1 = Settings(settings),
+    2 = Log(log, horizon, added_bytes),
+    3 = Entry(log, entry),
+    4 = Large(entry) since 22,
+    5 = DiskLimit(bytes) since 22,
+});
 wire_struct!(Settings { keeps_values, bytes_max, age_max_ms, excluded });
 wire_enum!(Log { 1 = Keys, 2 = Config, 3 = Catalog, 4 = Acl, 5 = Cluster });
 wire_struct!(Horizon { index, time_ms });
@@ -27,7 +38,7 @@ wire_enum!(Action { 1 = Created, 2 = Changed, 3 = Deleted, 4 = Locked, 5 = Unloc
 wire_enum!(Event {
     1 = KeysUnknown(prefix, gap),
     2 = Config { kind, name, action, old },
-    3 = Acl { id, name, action },
+    3 = Acl { id, name, action, before },
     4 = Node(name, action),
     5 = Instance { node, id, service, action },
     6 = Check(change),
@@ -37,6 +48,7 @@ wire_enum!(Event {
     10 = Configured,
     11 = Recovery { cluster, text },
 });
+wire_struct!(AclBefore { entry since 22 else None::<AclEntry>, linked_from since 22 else Vec::new() });
 wire_enum!(Gap { 1 = TooLarge(keys), 2 = Purged, 3 = Excluded });
 wire_struct!(CheckChange { node, id, name, service, from, to, output });
 wire_enum!(LockLoss {

@@ -39,6 +39,7 @@ wire_enum!(Operation {
     22 = SetManualIps(service, addresses) since 15,
     23 = History(operation) since 16,
     24 = Roster(operation) since 19,
+    25 = Folder(change) since 22,
     40 = SetCa(ca) since 5,
 });
 wire_enum!(AclOperation { 1 = Create(entry), 2 = Update(entry), 3 = Delete(id), 4 = Bootstrap(token, reset), 5 = Expire });
@@ -74,7 +75,12 @@ wire_enum!(RestoreStep {
     2 = Add { id, number, records },
     3 = Commit { id, steps },
     4 = Abandon(id),
+    5 = Replace(replacement) since 22,
+    6 = DiscardKept since 22,
 });
+wire_struct!(Replacement { source, revives_tokens, access_policies });
+wire_enum!(RestoreSource { 1 = Staged { id, steps, is_own }, 2 = Kept(index) });
+wire_struct!(FolderChange { prefix, target, seen });
 
 wire_struct!(Stamp { created, modified });
 wire_struct!(KeyEntry { value, flags, session, lock_index, stamp });
@@ -249,15 +255,20 @@ wire_enum!(Record {
     24 = LastVirtualIp(offset) since 15,
     25 = History(record) since 16,
     26 = Roster(roster) since 19,
+    27 = Kept(replaced) since 22,
+    28 = Tokens(record) since 22,
     40 = Ca(ca) since 5,
 });
+wire_struct!(Replaced { index, time_ms });
+wire_enum!(TokenRecord { 1 = Deleted(token), 2 = Secret(index, secret), 3 = Imported(accessor) });
+wire_struct!(DeletedToken { was_static, index, secret_id });
 
 /// Reads the entry of a key, without counting it against the reader's memory limit.
 fn take_entry(from: &mut Reader<'_>) -> Result<Arc<KeyEntry>, Malformed> {
     KeyEntry::take(from).map(Arc::new)
 }
 
-/// Reads the content of a record that belongs to an unfinished restore. That is never a record of the same kind.
+/// Reads the content of a record that belongs to an unfinished restore, or to a kept state. That is never a record of the same kind.
 fn take_staged(from: &mut Reader<'_>) -> Result<Box<Record>, Malformed> {
     const STAGED: u8 = 11;
     // Checked before descending, so that nested tags can't exhaust the stack.

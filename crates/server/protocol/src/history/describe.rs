@@ -175,16 +175,17 @@ fn under(prefix: &Key) -> String {
 fn text_of(event: &Event) -> String {
     match event {
         Event::KeysUnknown(prefix, Gap::TooLarge(keys)) => {
-            format!("{keys} keys{} changed or deleted; too large to keep, so this can't be undone", under(prefix))
+            format!("{keys} keys{} changed or deleted", under(prefix))
         }
         Event::KeysUnknown(prefix, Gap::Purged) => format!("history of all keys{} purged", under(prefix)),
         Event::KeysUnknown(prefix, Gap::Excluded) => {
             format!("keys{} no longer excluded from the history", under(prefix))
         }
         Event::Config { kind, name, action, .. } => format!("{kind} {} {}", quote(name), action.word()),
-        Event::Acl { id, name, action } => {
+        Event::Acl { id, name, action, .. } => {
             let entry = match id {
-                AclId::Token(accessor) => format!("token {accessor}"),
+                AclId::Token(accessor) if name.is_empty() => format!("token {accessor}"),
+                AclId::Token(accessor) => format!("token {accessor} ({})", quote(name)),
                 AclId::Policy(_) => format!("policy {}", quote(name)),
                 AclId::Role(_) => format!("role {}", quote(name)),
                 AclId::AuthMethod(name) => format!("auth method {}", quote(name)),

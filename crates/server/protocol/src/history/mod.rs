@@ -4,6 +4,7 @@
 //! may be a secret that was replaced for a reason. Answers may go through a whole log, so they are computed on another
 //! thread. They never wait for a change, and are not cached.
 
+mod authors;
 mod describe;
 mod line;
 mod timeline;
@@ -13,9 +14,10 @@ mod versions;
 use quorate_state::history::{History, Horizon, Log, Moment, Past, PastError, Settings, SettingsChange};
 use quorate_state::{Index, Key, State};
 
+pub use self::authors::Authors;
 pub use self::line::{Kind, Line};
 pub use self::timeline::{Timeline, TimelineQuery};
-pub use self::undo::{Planned, Step, UndoReport, UndoRequest};
+pub use self::undo::{Planned, RevertRequest, Step, UndoReport, UndoRequest};
 pub use self::versions::{Content, Target, Version, VersionKind, Versions, VersionsQuery};
 use crate::error::Refusal;
 use crate::permissions::{Access, Permissions, Resource};
@@ -38,6 +40,8 @@ pub enum HistoryRequest {
     Load,
     /// Takes a change back, or only says what that would do.
     Undo(UndoRequest),
+    /// Puts keys back as they were, or only says what that would do. Answered like an undo.
+    Revert(RevertRequest),
     /// Changes the settings. Answered with the status, like the next.
     Configure(SettingsChange),
     /// Forgets all changes to the keys with this prefix.
@@ -88,12 +92,22 @@ pub enum HistoryError {
     Restored(Index),
     /// The cluster has only reached this index.
     Future(Index),
-    /// It has no change to keys or config entries with this index.
+    /// It has no change to keys, config entries or ACL entries with this index.
     NotFound(Index),
     /// The command changed this many keys with this prefix, which was too much to keep.
     TooLarge(Key, u64),
     /// The request is invalid, for this reason.
     Invalid(String),
+}
+
+impl From<PastError> for HistoryError {
+    fn from(error: PastError) -> Self {
+        match error {
+            PastError::Forgotten(horizon) => Self::Forgotten(horizon),
+            PastError::Restored(index) => Self::Restored(index),
+            PastError::Future(index) => Self::Future(index),
+        }
+    }
 }
 
 /// What a [`HistoryRequest`] that was admitted leads to.
@@ -133,11 +147,7 @@ impl AsOfQuery {
             permissions.require(Resource::Key, Access::Write, self.key.as_bytes())?;
             state.key_at(of(state)?, &self.key, self.moment)
         };
-        let past = past.map_err(|error| match error {
-            PastError::Forgotten(horizon) => HistoryError::Forgotten(horizon),
-            PastError::Restored(index) => HistoryError::Restored(index),
-            PastError::Future(index) => HistoryError::Future(index),
-        })?;
+        let past = past.map_err(HistoryError::from)?;
         let bytes = bytes_of(&past);
         if bytes > ANSWER_BYTES_MAX {
             let reason =

@@ -6,9 +6,10 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_state::history::{Action, Author, Entry, Event, History, Horizon, Log, Subject};
+use quorate_state::history::{Action, Author, Entry, Event, Gap, History, Horizon, Log, Subject, What};
 use quorate_state::{CheckStatus, Index, Key, State, fold};
 
+use super::authors::{self, Authors};
 use super::describe::{Facts, describe, describe_keys, is_shown, may_show_any};
 use super::line::{Kind, Line};
 use super::{Failure, check_limit};
@@ -55,6 +56,8 @@ pub struct Timeline {
     pub horizon: Horizon,
     /// The last restore that the history has. It changed things without a line for each.
     pub restored: Option<Horizon>,
+    /// The names of the lines' authors.
+    pub authors: Authors,
 }
 
 /// The names that a query asks for. They are folded once, so that a long one doesn't multiply the cost of a scan.
@@ -112,9 +115,17 @@ impl TimelineQuery {
             .filter(|entry| is_shown(&entry.what, permissions, key_access));
         let (groups, next) = grouped(entries, self.limit, state.restored());
         let mut lines = Vec::from_iter(groups.iter().flat_map(Group::lines));
+        lines.iter_mut().for_each(|line| resolve_gap(line, history));
         lines.sort_by_key(|line| std::cmp::Reverse(line.index));
         let horizon = logs.iter().map(|log| history.horizon(*log)).max_by_key(|horizon| horizon.index);
-        Ok(Timeline { lines, next, horizon: horizon.unwrap_or_default(), restored: last_restore(state, history) })
+        let authors = authors::named(lines.iter().map(|line| line.author), state, history, permissions);
+        Ok(Timeline {
+            lines,
+            next,
+            horizon: horizon.unwrap_or_default(),
+            restored: last_restore(state, history),
+            authors,
+        })
     }
 
     fn wants(&self, is_it: impl Fn(Kind) -> bool) -> bool {
@@ -143,6 +154,22 @@ impl TimelineQuery {
             && names.service.as_ref().is_none_or(|service| {
                 if is_of_host { names.hosts.contains(&*fold(facts.node)) } else { *service == fold(facts.service) }
             })
+    }
+}
+
+/// A change that was too large for its log can be undone as long as it is the last large one.
+fn resolve_gap(line: &mut Line, history: &History) {
+    if line.kind != Kind::Key || line.keys > 0 {
+        return;
+    }
+    for Entry { what, .. } in history.entries_at(Log::Keys, line.index).take(1) {
+        match (what, what.event()) {
+            (What::Key(change), _) => line.keys = change.keys_in_command as usize,
+            (_, Some(Event::KeysUnknown(_, Gap::TooLarge(_)))) => {
+                line.text += "; too large to keep, so this can't be undone"
+            }
+            _ => {}
+        }
     }
 }
 

@@ -1,8 +1,11 @@
 //! What taking back a change would do, and whether the caller may.
 
-use quorate_state::history::{Action, Author, Conflict, Entry, Event, History, Log, Undo, UndoError};
-use quorate_state::{Index, Key, State};
+use quorate_state::history::{
+    Action, Author, Conflict, Entry, Event, History, Log, Moment, Operation, Undo, UndoError, UndoPlan,
+};
+use quorate_state::{AclId, Index, Key, State};
 
+use super::authors::{self, Authors};
 use super::{Failure, HistoryError};
 use crate::config::{Revert, Site};
 use crate::error::Refusal;
@@ -23,14 +26,29 @@ pub struct UndoRequest {
     pub is_dry_run: bool,
 }
 
-/// What an undo has done, or would do.
+/// Asks to put the keys with a prefix back as they were.
 #[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RevertRequest {
+    pub prefix: Key,
+    pub moment: Moment,
+    /// Whether to go ahead without the keys that can't be put back.
+    pub allows_partial: bool,
+    /// Whether to change nothing.
+    pub is_dry_run: bool,
+}
+
+/// What an undo has done, or would do. For a revert, the change is the last one that stays.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UndoReport {
+    /// The change's index.
+    pub index: Index,
     /// When the change was made.
     pub time_ms: u64,
     /// Who made it.
     pub author: Author,
-    /// The kind of its config entry; empty if it changed keys.
+    /// The name of that author.
+    pub authors: Authors,
+    /// The kind of its config entry or ACL entry; empty if it changed keys.
     pub kind: String,
     /// The first steps, beginning with those that have a conflict.
     pub steps: Vec<Step>,
@@ -46,7 +64,7 @@ pub struct UndoReport {
     pub is_done: bool,
 }
 
-/// What an undo does to one key or config entry.
+/// What an undo does to one key or entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
     /// The key, or the entry's name.
@@ -61,8 +79,8 @@ pub struct Step {
 
 /// An undo that the caller may carry out.
 pub enum Planned {
-    /// It changes keys.
-    Keys,
+    /// It changes keys or an ACL entry.
+    Command(Operation),
     /// It changes a config entry.
     Config(Revert),
 }
@@ -76,18 +94,44 @@ impl UndoRequest {
         site: Site<'_>,
     ) -> Result<(UndoReport, Planned), Failure> {
         let history = super::of(state)?;
-        match entries_at(history, Log::Config, self.undo.index).next() {
-            Some(entry) if matches!(entry.what.event(), Some(Event::Config { .. })) => {
-                self.plan_config(state, entry, permissions, site)
+        let index = self.undo.index;
+        let config =
+            history.entries_at(Log::Config, index).find(|it| matches!(it.what.event(), Some(Event::Config { .. })));
+        let acl = history
+            .entries_at(Log::Acl, index)
+            .next()
+            .filter(|_| history.entries_at(Log::Keys, index).next().is_none());
+        let (report, planned) = match (config, acl) {
+            (Some(entry), _) => self.plan_config(state, entry, permissions, site)?,
+            (None, Some(entry)) => {
+                (self.plan_acl(state, entry, permissions)?, Planned::Command(Operation::TakeBackAcl(index)))
             }
-            _ => Ok((self.plan_keys(state, history, permissions)?, Planned::Keys)),
+            (None, None) => {
+                let report = self.plan_keys(state, history, permissions)?;
+                let operation = Operation::TakeBack(self.undo.clone(), report.possible);
+                (report, Planned::Command(operation))
+            }
+        };
+        Ok((UndoReport { authors: authors::named([report.author], state, history, permissions), ..report }, planned))
+    }
+
+    fn refuse(&self, error: UndoError, permissions: &Permissions) -> Failure {
+        match error {
+            UndoError::TooLarge(prefix, keys) => match require_write(permissions, &prefix) {
+                Ok(()) => HistoryError::TooLarge(prefix, keys).into(),
+                Err(denied) => denied.into(),
+            },
+            UndoError::NotFound => HistoryError::NotFound(self.undo.index).into(),
+            UndoError::Forgotten(horizon) => HistoryError::Forgotten(horizon).into(),
+            UndoError::Restored(index) => HistoryError::Restored(index).into(),
         }
     }
 
-    /// Whether to carry out a plan.
-    pub fn accepts(&self, report: &UndoReport) -> bool {
-        let is_whole = report.conflicts == 0 && report.missing == 0;
-        !self.is_dry_run && report.possible > 0 && (is_whole || self.allows_partial)
+    fn refuse_prefix(&self, what: &str) -> Result<(), HistoryError> {
+        match self.undo.prefix.as_bytes() {
+            [] => Ok(()),
+            _ => Err(HistoryError::Invalid(format!("this change is to {what}, which takes no prefix"))),
+        }
     }
 
     fn plan_keys(&self, state: &State, history: &History, permissions: &Permissions) -> Result<UndoReport, Failure> {
@@ -96,41 +140,30 @@ impl UndoRequest {
         if !prefix.is_empty() {
             permissions.require_all_under(Resource::Key, Access::Write, prefix)?;
         }
-        let plan = state.plan_undo(history, &self.undo).map_err(|error| match error {
-            UndoError::TooLarge(prefix, keys) => match require_write(permissions, &prefix) {
-                Ok(()) => Failure::History(HistoryError::TooLarge(prefix, keys)),
-                Err(denied) => denied.into(),
-            },
-            UndoError::NotFound => HistoryError::NotFound(self.undo.index).into(),
-            UndoError::Forgotten(horizon) => HistoryError::Forgotten(horizon).into(),
-            UndoError::Restored(index) => HistoryError::Restored(index).into(),
-        })?;
-        plan.steps.iter().try_for_each(|step| require_write(permissions, &step.key))?;
-        let entry =
-            entries_at(history, Log::Keys, self.undo.index).next().ok_or(HistoryError::NotFound(self.undo.index))?;
-        let listed = plan.steps.iter().filter(|step| step.conflict.is_some()).chain(plan.possible()).take(STEPS_MAX);
-        let mut bytes = 0;
-        let listed = listed.take_while(|step| {
-            let has_room = bytes < NAMES_BYTES_MAX;
-            bytes += step.key.as_bytes().len();
-            has_room
-        });
-        let steps = listed.map(|step| Step {
-            name: step.key.clone(),
-            action: step.action,
-            was_locked: step.old.as_ref().is_some_and(|old| old.session.is_some()),
-            conflict: step.conflict,
-        });
-        let possible = plan.possible().count();
-        Ok(UndoReport {
-            steps: steps.collect(),
-            possible,
-            conflicts: plan.steps.len() - possible,
-            missing: plan.missing,
-            changed_catalog: entries_at(history, Log::Catalog, entry.index)
-                .any(|it| !matches!(it.what.event(), Some(Event::LockLost { .. }))),
-            ..UndoReport::of(entry)
-        })
+        let plan = state.plan_undo(history, &self.undo).map_err(|error| self.refuse(error, permissions))?;
+        let index = self.undo.index;
+        // The keys that are back already count too, or the report would tell anybody who changed them, and when.
+        let keys = history.entries_at(Log::Keys, index).filter_map(|entry| entry.what.key());
+        keys.filter(|key| key.as_bytes().starts_with(prefix)).try_for_each(|key| require_write(permissions, key))?;
+        let entry = history.entries_at(Log::Keys, index).next().ok_or(HistoryError::NotFound(index))?;
+        let is_lost_lock = |entry: &Entry| matches!(entry.what.event(), Some(Event::LockLost { .. }));
+        let changed_catalog = !history.entries_at(Log::Catalog, index).all(is_lost_lock);
+        Ok(UndoReport { changed_catalog, ..UndoReport::of(entry).with_keys(&plan) })
+    }
+
+    fn plan_acl(&self, state: &State, entry: &Entry, permissions: &Permissions) -> Result<UndoReport, Failure> {
+        permissions.require(Resource::Acl, Access::Write, "")?;
+        self.refuse_prefix("an ACL entry")?;
+        let plan =
+            state.plan_acl_undo(super::of(state)?, entry.index).map_err(|error| self.refuse(error, permissions))?;
+        let (kind, name) = match plan.id {
+            AclId::Token(accessor) => ("token", format!("{accessor} {}", plan.name)),
+            AclId::Policy(_) => ("policy", plan.name),
+            AclId::Role(_) => ("role", plan.name),
+            AclId::AuthMethod(name) => ("auth-method", name),
+            AclId::BindingRule(id) => ("binding-rule", id.to_string()),
+        };
+        Ok(UndoReport::of(entry).with_entry(kind, name.trim_end(), plan.action, plan.conflict))
     }
 
     fn plan_config(
@@ -147,12 +180,9 @@ impl UndoRequest {
         if !permissions.allows(need.resource, need.access, &need.name) {
             return Err(permissions.lacks(need.resource, need.access, b"").into());
         }
-        if !self.undo.prefix.as_bytes().is_empty() {
-            return Err(
-                HistoryError::Invalid("this change is to a config entry, which takes no prefix".to_owned()).into()
-            );
-        }
-        if entries_at(super::of(state)?, Log::Config, entry.index).count() > 1 {
+        self.refuse_prefix("a config entry")?;
+        let history = super::of(state)?;
+        if history.entries_at(Log::Config, entry.index).count() > 1 {
             let reason =
                 "this change copied several entries from a different datacenter; write their old versions instead";
             return Err(HistoryError::Invalid(reason.to_owned()).into());
@@ -160,24 +190,24 @@ impl UndoRequest {
         if entry.index <= state.restored() {
             return Err(HistoryError::Restored(state.restored()).into());
         }
-        let modified = state.config_entry(kind, name).map_or(0, |current| current.stamp.modified);
-        let mut later = super::of(state)?.newest_first(Log::Config).take_while(|later| later.index > entry.index);
+        let current = state.config_entry(kind, name);
+        let modified = current.map_or(0, |current| current.stamp.modified);
+        let has_replaced_it = |later: &Entry| match later.what.event() {
+            Some(Event::Config { old: Some(left), .. }) if later.what.subject() == entry.what.subject() => {
+                left.stamp.modified == entry.index && current.is_some_and(|current| current.body == left.body)
+            }
+            _ => false,
+        };
+        let is_as_left = modified == if *action == Action::Deleted { 0 } else { entry.index }
+            || history.entries_after(Log::Config, entry.index).any(has_replaced_it);
         let conflict = if state.has_read_only_config() {
             Some(Conflict::ReadOnly)
-        } else if modified != if *action == Action::Deleted { 0 } else { entry.index }
-            || later.any(|later| later.what.subject() == entry.what.subject())
-        {
+        } else if !is_as_left {
             Some(Conflict::Changed)
         } else {
             (old.is_none() && *action != Action::Created).then_some(Conflict::NoOldValue)
         };
-        let report = UndoReport {
-            kind: kind.clone(),
-            steps: vec![Step { name: name.as_str().into(), action: *action, was_locked: false, conflict }],
-            possible: conflict.is_none().into(),
-            conflicts: conflict.is_some().into(),
-            ..UndoReport::of(entry)
-        };
+        let report = UndoReport::of(entry).with_entry(kind, name, *action, conflict);
         let revert = Revert { kind: kind.clone(), name: name.clone(), old: old.clone(), modified };
         if conflict.is_none() {
             site.plan_revert(state, permissions, &revert)?;
@@ -186,25 +216,60 @@ impl UndoRequest {
     }
 }
 
-impl UndoReport {
-    /// A report without steps.
-    fn of(&Entry { time_ms, author, .. }: &Entry) -> Self {
-        Self {
-            time_ms,
-            author,
-            kind: String::new(),
-            steps: Vec::new(),
-            possible: 0,
-            conflicts: 0,
-            missing: 0,
-            changed_catalog: false,
-            is_done: false,
-        }
+impl RevertRequest {
+    /// Works out what to do. The caller must be able to write all keys with the prefix.
+    pub fn plan(&self, state: &State, permissions: &Permissions) -> Result<(UndoReport, Planned), Failure> {
+        permissions.require_all_under(Resource::Key, Access::Write, self.prefix.as_bytes())?;
+        let history = super::of(state)?;
+        let index = state.index_at(history, self.moment).map_err(HistoryError::from)?;
+        let undo = Undo { index, prefix: self.prefix.clone() };
+        let plan = state.plan_revert(history, &undo).map_err(HistoryError::from)?;
+        let last = history.newest_first(Log::Keys).find(|entry| entry.index <= index);
+        let time_ms = last.map_or(history.horizon(Log::Keys).time_ms, |entry| entry.time_ms);
+        let report = UndoReport { index, time_ms, ..UndoReport::default() }.with_keys(&plan);
+        let operation = Operation::Revert(undo, report.possible);
+        Ok((report, Planned::Command(operation)))
     }
 }
 
-fn entries_at(history: &History, log: Log, index: Index) -> impl Iterator<Item = &Entry> {
-    history.newest_first(log).skip_while(move |entry| entry.index > index).take_while(move |entry| entry.index == index)
+impl UndoReport {
+    /// Whether there is something to do, and nothing is in the way of any of it unless that is allowed.
+    pub fn is_acceptable(&self, allows_partial: bool) -> bool {
+        self.possible > 0 && (allows_partial || self.conflicts + self.missing == 0)
+    }
+
+    /// A report without steps.
+    fn of(&Entry { index, time_ms, author, .. }: &Entry) -> Self {
+        Self { index, time_ms, author, ..Self::default() }
+    }
+
+    fn with_keys(self, plan: &UndoPlan) -> Self {
+        let listed = plan.steps.iter().filter(|step| step.conflict.is_some()).chain(plan.possible()).take(STEPS_MAX);
+        let mut bytes = 0;
+        let listed = listed.take_while(|step| {
+            let has_room = bytes < NAMES_BYTES_MAX;
+            bytes += step.key.as_bytes().len();
+            has_room
+        });
+        let steps = listed.map(|step| Step {
+            name: step.key.clone(),
+            action: step.action,
+            was_locked: step.old.as_ref().is_some_and(|old| old.session.is_some()),
+            conflict: step.conflict,
+        });
+        let possible = plan.possible().count();
+        Self { steps: steps.collect(), possible, conflicts: plan.steps.len() - possible, missing: plan.missing, ..self }
+    }
+
+    fn with_entry(self, kind: &str, name: &str, action: Action, conflict: Option<Conflict>) -> Self {
+        Self {
+            kind: kind.to_owned(),
+            steps: vec![Step { name: name.into(), action, was_locked: false, conflict }],
+            possible: conflict.is_none().into(),
+            conflicts: conflict.is_some().into(),
+            ..self
+        }
+    }
 }
 
 /// The caller has only named an index, so the refusal must not give away a name that it can't read.

@@ -3,6 +3,7 @@
 use quorate_state::history::{Action, Author, Entry, Event, Gap, Horizon, Log, Moment, What};
 use quorate_state::{ConfigEntry, Index, Key, KeyEntry, State, fold};
 
+use super::authors::{self, Authors};
 use super::{ANSWER_BYTES_MAX, Failure, check_limit};
 use crate::error::Refusal;
 use crate::permissions::{Access, Permissions, Resource};
@@ -46,6 +47,8 @@ pub struct Versions {
     pub shows_values: bool,
     /// How far back the history reaches.
     pub horizon: Horizon,
+    /// The names of the versions' authors.
+    pub authors: Authors,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -127,7 +130,7 @@ impl VersionsQuery {
         // Going back in time, this is the value that the next older change has left.
         let mut value = current;
         let folded = self.target.folded();
-        for entry in history.newest_first(log) {
+        for entry in history.entries_after(log, 0) {
             let Some((kind, old)) = folded.effect_of(&entry.what) else { continue };
             if let Some(Event::Config { name, .. }) = entry.what.event() {
                 self.target.require_read(permissions, Some(name))?;
@@ -143,7 +146,8 @@ impl VersionsQuery {
             value = old;
         }
         value.into_iter().for_each(|oldest| list.add_unrecorded(oldest));
-        Ok(list.found)
+        let authors = authors::named(list.found.versions.iter().map(|it| it.author), state, history, permissions);
+        Ok(Versions { authors, ..list.found })
     }
 }
 

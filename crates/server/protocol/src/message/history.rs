@@ -14,6 +14,7 @@ wire_enum!(HistoryRequest {
     6 = Undo(request),
     7 = Configure(change),
     8 = Purge(prefix),
+    9 = Revert(request) since 22,
 });
 wire_enum!(HistoryReply {
     1 = Timeline(timeline),
@@ -46,7 +47,7 @@ wire_enum!(Kind {
     9 = Database,
     10 = Cluster,
 });
-wire_struct!(Timeline { lines, next, horizon, restored });
+wire_struct!(Timeline { lines, next, horizon, restored } hint authors since 22);
 wire_struct!(Line {
     index,
     time_ms,
@@ -69,7 +70,7 @@ wire_struct!(Line {
 wire_struct!(VersionsQuery { target, until, limit });
 wire_enum!(Target { 1 = Key(key), 2 = Config { kind, name } });
 wire_enum!(Moment { 1 = Index(index), 2 = Time(time_ms) });
-wire_struct!(Versions { versions, has_more, is_thinned, is_excluded, shows_values, horizon });
+wire_struct!(Versions { versions, has_more, is_thinned, is_excluded, shows_values, horizon } hint authors since 22);
 wire_struct!(Version { index, time_ms, author, kind, content });
 wire_enum!(VersionKind { 1 = Change(action), 2 = Written, 3 = Restored, 4 = Gap(gap) });
 wire_struct!(Content { bytes, flags });
@@ -82,6 +83,20 @@ wire_struct!(LogStatus { log, horizon, bytes, bytes_max });
 wire_struct!(LoadSample { time_ms, writes_per_second, commit_ms, lags });
 
 wire_struct!(UndoRequest { undo, allows_partial, is_dry_run });
-wire_struct!(UndoReport { time_ms, author, kind, steps, possible, conflicts, missing, changed_catalog, is_done });
+wire_struct!(RevertRequest { prefix, moment, allows_partial, is_dry_run });
+wire_struct!(
+    UndoReport { time_ms, author, kind, steps, possible, conflicts, missing, changed_catalog, is_done }
+    hint index since 22 hint authors since 22
+);
 wire_struct!(Step { name, action, was_locked, conflict });
-wire_enum!(Conflict { 1 = Changed, 2 = Locked, 3 = NoOldValue, 4 = ReadOnly, 5 = OnlyLock, 6 = Ephemeral });
+wire_enum!(Conflict {
+    1 = Changed,
+    2 = Locked,
+    3 = NoOldValue,
+    4 = ReadOnly,
+    5 = OnlyLock,
+    6 = Ephemeral,
+    7 = OnlyCopy since 22,
+    8 = Gap since 22,
+    9 = InUse since 22,
+});

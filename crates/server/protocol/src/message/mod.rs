@@ -19,6 +19,7 @@ mod query;
 mod refusal;
 mod reply;
 mod request;
+mod restore;
 
 use bytes::Bytes;
 use quorate_state::FORMAT_OF_REFUSAL_KINDS;

@@ -42,6 +42,7 @@ wire_enum!(Reply {
     23 = JoinToken(token) since 19,
     24 = Cluster(overview) since 19,
     25 = FederationAccess(access) since 20,
+    29 = Restore(plan) since 22,
     30 = AuthUrl(url),
     40 = Roots(roots),
     41 = Grant(grant),

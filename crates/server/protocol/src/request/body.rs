@@ -21,6 +21,7 @@ use crate::inspect::{Inspect, Inspected};
 use crate::lease::LEASE_PREFIX;
 use crate::permissions::{Access, Holder, Resource};
 use crate::query::Query;
+use crate::restore::{RestorePlan, RestoreRequest};
 use crate::status::{Counts, ServerHealth, Status};
 use crate::txn::{Txn, TxnAnswer};
 
@@ -87,6 +88,15 @@ requests! {
             call: save -> Archive = Reply::Archive(archive) => archive,
             consistency: consistency,
             rules: Rules::new(Idempotent, Unlimited, Data, Server(*consistency), Need::ACL_WRITE),
+        }
+        /// Ends a restore or rolls one back, or only says what that would change.
+        Restore(request: RestoreRequest) => {
+            tag: 29 since 22,
+            call: restore -> RestorePlan = Reply::Restore(plan) => *plan,
+            rules: {
+                let effect = if request.options.is_dry_run { Idempotent } else { MayRevoke };
+                Rules::new(effect, Unlimited, Data, Leader, Need::ACL_WRITE)
+            },
         }
         /// The leader and the membership.
         Status(freshness: StatusFreshness) => {
@@ -257,7 +267,8 @@ requests! {
                     }
                     HistoryRequest::Status => read(Need::OPERATOR_READ),
                     HistoryRequest::Load => Rules::new(Read, ReadRate, Data, Leader, Need::OPERATOR_READ),
-                    HistoryRequest::Undo(_) => write(Need::CheckedLater),
+                    HistoryRequest::Undo(_) => Rules::new(MayRevoke, WriteRate, Data, Leader, Need::CheckedLater),
+                    HistoryRequest::Revert(_) => write(Need::CheckedLater),
                     // Any setting can make the history forget about all keys.
                     HistoryRequest::Configure(_) => write(Need::OperatorAndKeys(&ALL_KEYS)),
                     HistoryRequest::Purge(prefix) => write(Need::OperatorAndKeys(prefix)),
@@ -306,6 +317,7 @@ impl Proposal {
             Operation::Key(_)
             | Operation::ActivateFormat(_)
             | Operation::SetManualIps(..)
+            | Operation::Folder(_)
             | Operation::SessionCreate(_)
             | Operation::SessionDestroy(_)
             | Operation::Register(_)

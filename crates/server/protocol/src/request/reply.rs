@@ -20,6 +20,7 @@ use crate::permissions::Holder;
 use crate::pool::PoolReply;
 use crate::query::{Answer, Indexed};
 use crate::replication::Delta;
+use crate::restore::RestorePlan;
 use crate::service_ca::ServiceCaReply;
 use crate::status::{Counts, ServerHealth, Status};
 use crate::txn::TxnAnswer;
@@ -85,6 +86,8 @@ pub enum Reply {
     History(Box<HistoryOutcome>, Freshness),
     /// What a transaction would do.
     DryRun(Box<DryRun>),
+    /// What a restore or a rollback has changed, or would.
+    Restore(Box<RestorePlan>),
 }
 
 /// For those who pass on requests of any kind, and so have no [`Call`](super::Call).

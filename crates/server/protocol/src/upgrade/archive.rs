@@ -152,6 +152,8 @@ fn kind_of(record: &Record) -> Kind {
         | Record::Mark(..)
         | Record::Staging(..)
         | Record::Staged(_)
+        | Record::Kept(_)
+        | Record::Tokens(_)
         | Record::Ca(_)
         | Record::Roster(_)
         | Record::Federation(_) => Kind::INDEX,

@@ -15,7 +15,7 @@ const NEEDED_FOR: [&str; (FORMAT_NEWEST - FORMAT_BASELINE) as usize] = [
     "joining with tokens",
     "joining of datacenters with tokens, securing a cluster that is in use",
     "the precise HTTP status of a refusal that comes from a different agent",
-    "rolling back a restore, and undoing large changes and ACL entries",
+    "restores and rollbacks, undo, moving folders, and keeping the last large deletion",
 ];
 
 /// The formats of a datacenter.

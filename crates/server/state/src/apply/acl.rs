@@ -10,10 +10,10 @@ use uuid::Uuid;
 
 use crate::apply::Outcome;
 use crate::effects::Effects;
-use crate::history::{Action, Event};
+use crate::history::{Action, Event, Log};
 use crate::{
-    ANONYMOUS_TOKEN, AclEntry, AclId, AclOperation, BindingRule, EXPIRED_TOKENS_MAX, Grants, Index, Link,
-    MANAGEMENT_POLICY, Policy, Refusal, Response, Revocation, SecretDigest, Stamp, State, Token, Topic,
+    ANONYMOUS_TOKEN, AclEntry, AclId, AclOperation, BindingRule, EXPIRED_TOKENS_MAX, FORMAT_OF_ROLLBACKS, Grants,
+    Index, Link, MANAGEMENT_POLICY, Policy, Refusal, Response, Revocation, SecretDigest, Stamp, State, Token, Topic,
     built_in_policy_name, parse_id,
 };
 use crate::{quote, upgrade};
@@ -55,7 +55,7 @@ impl State {
         Ok(token)
     }
 
-    fn create_acl(&mut self, mut entry: AclEntry, effects: &mut Effects) -> Outcome<AclEntry> {
+    pub(super) fn create_acl(&mut self, mut entry: AclEntry, effects: &mut Effects) -> Outcome<AclEntry> {
         // An accessor that is used again must not look like the token that was revoked.
         while let AclEntry::Token(token) = &mut entry
             && let Some(later_ns) =
@@ -99,7 +99,7 @@ impl State {
             .ok_or_else(|| format!("cannot find auth method with name {}", quote(name)).into())
     }
 
-    fn update_acl(&mut self, mut entry: AclEntry, effects: &mut Effects) -> Outcome<AclEntry> {
+    pub(super) fn update_acl(&mut self, mut entry: AclEntry, effects: &mut Effects) -> Outcome<AclEntry> {
         let has_expired = |old: &AclEntry| matches!(old, AclEntry::Token(old) if old.has_expired(self.clock_ms()));
         let old = self.acl.get(&entry.id()).filter(|old| !has_expired(old)).ok_or_else(|| not_found(&entry.id()))?;
         let is_taken = self.acl.is_taken(&entry);
@@ -127,8 +127,12 @@ impl State {
         }
         *entry.stamp_mut() = Stamp { created, modified: effects.index };
         touch(&entry.id(), effects);
-        note_written(&entry, effects);
-        Arc::make_mut(&mut self.acl).put(entry.clone());
+        note_written(&entry, self.acl.get(&entry.id()), effects);
+        let acl = Arc::make_mut(&mut self.acl);
+        if let AclEntry::Token(token) = &entry {
+            acl.deleted.remove(token);
+        }
+        acl.put(entry.clone());
         Ok(entry)
     }
 
@@ -160,7 +164,7 @@ impl State {
         }
     }
 
-    fn delete_acl(&mut self, id: &AclId, effects: &mut Effects) -> Outcome {
+    pub(super) fn delete_acl(&mut self, id: &AclId, effects: &mut Effects) -> Outcome {
         if let AclId::Policy(id) = id
             && let Some(name) = self.protected_policy(*id)
         {
@@ -181,7 +185,9 @@ impl State {
 
     fn remove_acl(&mut self, id: &AclId, effects: &mut Effects) {
         let Some(entry) = self.acl.get(id) else { return };
-        effects.note(|| Event::of_acl(&entry, Action::Deleted));
+        let linked_from = || self.acl.dependents_of(id).cloned().collect();
+        effects.note(|| Event::of_acl(&entry, Action::Deleted).replacing(&entry, linked_from));
+        self.remember_deletion(&entry, effects.index);
         let global_tokens = match entry {
             AclEntry::Token(token) if !token.is_local => vec![token],
             _ => self.acl.global_tokens_of(id),
@@ -201,21 +207,50 @@ impl State {
         }
     }
 
+    /// Remembers the tokens that go with an entry.
+    fn remember_deletion(&mut self, entry: &AclEntry, index: Index) {
+        if !self.follows(FORMAT_OF_ROLLBACKS) {
+            return;
+        }
+        let keeps_values = self.history().is_some_and(|history| history.settings().keeps_values);
+        let issued = self.acl.tokens_of(&entry.id());
+        let deleted = &mut Arc::make_mut(&mut self.acl).deleted;
+        issued.iter().for_each(|token| deleted.add(token, index));
+        if let AclEntry::Token(token) = entry {
+            deleted.add(token, index);
+            if keeps_values && token.auth_method.is_empty() {
+                deleted.secrets.insert(index, token.secret.clone());
+            }
+        }
+    }
+
+    /// Forgets the secrets of deleted tokens as soon as the history has forgotten the rest of them.
+    pub(crate) fn forget_deleted_secrets(&mut self) {
+        while let Some((&index, _)) = self.acl.deleted.secrets.first()
+            && self.history().is_none_or(|it| !it.settings().keeps_values || index <= it.horizon(Log::Acl).index)
+        {
+            Arc::make_mut(&mut self.acl).deleted.secrets.remove(&index);
+        }
+    }
+
     fn expire_tokens(&mut self, effects: &mut Effects) -> Outcome {
         let expired = self.acl.expiries().take_while(|(expires_ms, _)| *expires_ms <= self.clock_ms());
         for (_, accessor) in expired.take(EXPIRED_TOKENS_MAX).collect::<Vec<_>>() {
-            Arc::make_mut(&mut self.acl).remove(&AclId::Token(accessor));
+            let Some(token) = Arc::make_mut(&mut self.acl).remove(&AclId::Token(accessor)) else { continue };
             touch(&AclId::Token(accessor), effects);
-            effects.note(|| Event::of_deleted_token(accessor));
+            effects.note(|| Event::of_acl(&token, Action::Deleted));
         }
         Ok(())
     }
 }
 
-/// Adds an entry that has its new stamp to the history.
-pub(super) fn note_written(entry: &AclEntry, effects: &mut Effects) {
+/// Adds an entry that has its new stamp to the history, with the one that it replaces.
+pub(super) fn note_written(entry: &AclEntry, old: Option<AclEntry>, effects: &mut Effects) {
     let action = if entry.stamp().created == effects.index { Action::Created } else { Action::Changed };
-    effects.note(|| Event::of_acl(entry, action));
+    effects.note(|| match old {
+        Some(old) => Event::of_acl(entry, action).replacing(&old, Vec::new),
+        None => Event::of_acl(entry, action),
+    });
 }
 
 pub(super) fn touch(id: &AclId, effects: &mut Effects) {

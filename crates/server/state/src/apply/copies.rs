@@ -120,7 +120,7 @@ impl State {
             grants.roles.retain(|link| self.acl.roles.get(&link.id).is_some());
         }
         *entry.stamp_mut() = Stamp { created, modified: effects.index };
-        note_written(&entry, effects);
+        note_written(&entry, None, effects);
         Arc::make_mut(&mut self.acl).put(entry);
         touch(&id, effects);
     }

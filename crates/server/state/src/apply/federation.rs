@@ -6,10 +6,10 @@ use uuid::Uuid;
 
 use super::acl::touch;
 use crate::effects::Effects;
-use crate::history::Event;
+use crate::history::{Action, Event};
 use crate::{
-    ANONYMOUS_TOKEN, AclId, Cursor, Federation, FederationMember, FederationOperation, Feed, Replica, Revocation,
-    State, Topic,
+    ANONYMOUS_TOKEN, AclEntry, AclId, Cursor, Federation, FederationMember, FederationOperation, Feed, Replica,
+    Revocation, State, Topic,
 };
 
 impl State {
@@ -102,8 +102,8 @@ impl State {
         if self.federation().is_none() || self.is_revoked(&revocation) || revocation.accessor == ANONYMOUS_TOKEN {
             return;
         }
-        if self.remove_revoked(revocation) {
-            effects.note(|| Event::of_deleted_token(revocation.accessor));
+        if let Some(token) = self.remove_revoked(revocation) {
+            effects.note(|| Event::of_acl(&token, Action::Deleted));
         }
         Arc::make_mut(&mut self.federated).revoke(revocation, effects.index);
         touch(&AclId::Token(revocation.accessor), effects);
@@ -118,21 +118,17 @@ impl State {
         }
     }
 
-    /// Returns whether the token was here.
-    fn remove_revoked(&mut self, revocation: Revocation) -> bool {
-        let token = self.token(revocation.accessor);
-        let is_here = token.is_some_and(|token| !token.is_local && token.created_ns <= revocation.created_ns);
-        if is_here {
-            Arc::make_mut(&mut self.acl).remove(&AclId::Token(revocation.accessor));
-        }
-        is_here
+    /// Returns the token, if it was here.
+    fn remove_revoked(&mut self, revocation: Revocation) -> Option<AclEntry> {
+        self.token(revocation.accessor).filter(|token| !token.is_local && token.created_ns <= revocation.created_ns)?;
+        Arc::make_mut(&mut self.acl).remove(&AclId::Token(revocation.accessor))
     }
 
-    /// After a restore, each copy starts over. Only a restore in the primary may bring deleted tokens back.
-    pub(super) fn federate_restored(&mut self) {
+    /// After a restore, each copy starts over. Only the primary may bring deleted global tokens back.
+    pub(super) fn federate_restored(&mut self, revives_tokens: bool) {
         let before = self.federated.clone();
         let Some(member) = &before.member else { return };
-        if self.has_read_only_acls() {
+        if self.has_read_only_acls() || !revives_tokens {
             before.revoked_from(0).for_each(|(_, revocation)| _ = self.remove_revoked(revocation));
         } else {
             Arc::make_mut(&mut self.federated).note_restores(

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::Outcome;
-use crate::State;
 use crate::effects::Effects;
 use crate::history::{History, Operation, Settings};
+use crate::{FORMAT_OF_ROLLBACKS, State};
 
 impl State {
     pub(super) fn apply_history(&mut self, operation: Operation, effects: &mut Effects) -> Outcome {
@@ -16,13 +16,31 @@ impl State {
                 if change.keeps_values == Some(false) {
                     Arc::make_mut(history).forget_values();
                 }
+                let shrinks = settings.bytes_max < history.settings().bytes_max;
                 self.configure_history(|_| settings, effects);
+                if let Some(history) =
+                    self.history.as_mut().filter(|_| shrinks && self.header.format >= FORMAT_OF_ROLLBACKS)
+                {
+                    Arc::make_mut(history).shrink();
+                }
             }
             Operation::Purge(prefix) => effects.events.push(Arc::make_mut(history).purge(&prefix)),
+            Operation::FitDisk(limit) => Arc::make_mut(history).fit_disk(limit),
             Operation::Undo(undo, keys) => {
                 let history = history.clone();
-                let plan = self.confirm_undo(&history, &undo, keys)?;
-                self.undo(&plan, effects);
+                self.undo(self.plan_undo_by_stamps(&history, &undo), keys, effects)?;
+            }
+            Operation::TakeBack(undo, keys) => {
+                let history = history.clone();
+                self.undo(self.plan_undo(&history, &undo).ok(), keys, effects)?;
+            }
+            Operation::Revert(undo, keys) => {
+                let history = history.clone();
+                self.undo(self.plan_revert(&history, &undo).ok(), keys, effects)?;
+            }
+            Operation::TakeBackAcl(index) => {
+                let history = history.clone();
+                self.undo_acl(self.plan_acl_undo(&history, index).ok(), index, effects)?;
             }
             Operation::Note(event) => effects.note(|| event),
             Operation::KeepValuesIfNew if self.header.restored == 0 => {

@@ -64,7 +64,10 @@ impl State {
         if matches!(step, RestoreStep::Commit { .. }) {
             record.restored_in = Some(record.status.epoch);
         }
-        self.restore(step, effects)?;
+        match step {
+            RestoreStep::Commit { id, steps } => self.take_over(id, steps, effects)?,
+            step => self.restore(step, effects)?,
+        }
         self.migration = Some(Arc::new(record));
         Ok(())
     }

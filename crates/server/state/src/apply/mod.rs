@@ -9,8 +9,10 @@ mod coordinates;
 mod copies;
 mod documents;
 mod federation;
+mod folders;
 mod format;
 mod history;
+mod kept;
 mod keys;
 mod migration;
 mod nodes;
@@ -18,6 +20,7 @@ mod prepared;
 mod reap;
 mod registration;
 mod restore;
+mod restored_access;
 mod roster;
 mod service_ca;
 mod services;
@@ -25,6 +28,7 @@ mod sessions;
 mod txn;
 mod txn_catalog;
 mod undo;
+mod undo_acl;
 pub mod upgrade;
 mod virtual_ips;
 
@@ -32,6 +36,7 @@ use crate::effects::Effects;
 use crate::marks::Existence;
 use crate::{Changes, Command, Index, Operation, Reach, Refusal, Response, State, Topic};
 
+pub use kept::KeptState;
 pub use prepared::{QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, validate_query};
 pub(crate) use restore::Staging;
 pub use services::{validate_meta, validate_tags};
@@ -97,6 +102,7 @@ impl State {
             Operation::History(operation) => done(self.apply_history(*operation, effects)),
             Operation::SetCa(ca) => self.set_ca(*ca),
             Operation::Roster(operation) => self.change_roster(*operation),
+            Operation::Folder(change) => done(self.change_folder(&change, effects)),
             Operation::Acl(operation) => self.apply_acl(operation, effects),
             Operation::Documents(change) => self.change_documents(*change, effects),
             Operation::Federation(operation) => Response::Flag(self.apply_federation(*operation, effects)),

@@ -1,18 +1,21 @@
 //! Replaces the whole state, step by step.
 //!
 //! What arrives is built into a separate state that nobody sees, and the last step swaps it in. So that step is short
-//! however large the state is, and a restore that never ends costs memory but not consistency.
+//! however large the state is, and a restore that never ends costs memory but not consistency. The state before it is
+//! [kept](crate::KeptState), and a rollback swaps that in by the same rules.
 
 use std::sync::Arc;
 
 use uuid::Uuid;
 
 use crate::apply::Outcome;
-use crate::apply::sessions::LOCK_DELAY_MS_MAX;
 use crate::effects::Effects;
 use crate::history::{self, Event, History};
 use crate::records::StateBuilder;
-use crate::{Header, Index, Key, Record, RestoreStep, State, upgrade};
+use crate::{
+    FORMAT_OF_ROLLBACKS, Header, Index, Key, KeyEntry, LOCK_DELAY_MS_MAX, MANAGEMENT_POLICY, Record, Replaced,
+    Replacement, RestoreSource, RestoreStep, State, upgrade,
+};
 
 /// The largest index that a restored state may bring. It leaves room for indices to grow by one each nanosecond for
 /// well over a century, so that no archive can push them to where they can't grow any more.
@@ -36,7 +39,15 @@ impl State {
                 Ok(())
             }
             RestoreStep::Add { id, number, records } => self.add_to_restore(id, number, records),
-            RestoreStep::Commit { id, steps } => self.commit_restore(id, steps, effects),
+            RestoreStep::Commit { id, steps } if self.follows(FORMAT_OF_ROLLBACKS) => {
+                self.replace(&unplanned(id, steps), effects)
+            }
+            RestoreStep::Commit { id, steps } => self.take_over(id, steps, effects),
+            RestoreStep::Replace(replacement) => self.replace(&replacement, effects),
+            RestoreStep::DiscardKept => {
+                self.kept.clear();
+                Ok(())
+            }
             RestoreStep::Abandon(id) => {
                 self.staging.take_if(|staging| staging.id == id);
                 Ok(())
@@ -64,6 +75,8 @@ impl State {
                 | Record::DocumentsChanged(_)
                 | Record::Staging(..)
                 | Record::Staged(_) => {}
+                // These belong to the cluster.
+                Record::Kept(_) | Record::Tokens(_) => {}
                 // Of the history, only the settings are restored. What has happened belongs to the cluster.
                 Record::History(part) if !matches!(*part, history::Record::Settings(_)) => {}
                 record => builder.push(record),
@@ -74,20 +87,79 @@ impl State {
         Ok(())
     }
 
-    /// Swaps the new state in. Its entries keep their indices. From now on all answers have at least the index of this
-    /// command, which is larger than any that either state has given out.
-    fn commit_restore(&mut self, id: Uuid, steps: u64, effects: &mut Effects) -> Outcome {
+    /// Swaps in a complete restore as it is, and keeps nothing of the old data.
+    pub(super) fn take_over(&mut self, id: Uuid, steps: u64, effects: &mut Effects) -> Outcome {
+        let mut restored = self.complete_restore(id, steps)?;
+        if self.roster.is_some() {
+            self.pass_access_to(&mut restored, &unplanned(id, steps), effects.author);
+        }
+        self.swap_in(restored, true, effects);
+        Ok(())
+    }
+
+    /// Swaps in a complete restore or a kept state, and keeps this one.
+    fn replace(&mut self, replacement: &Replacement, effects: &mut Effects) -> Outcome {
+        let mut kept = self.kept.clone();
+        let mut restored = match replacement.source {
+            RestoreSource::Staged { id, steps, .. } => self.complete_restore(id, steps)?,
+            RestoreSource::Kept(index) => {
+                let position = kept.iter().position(|kept| kept.replaced.index == index);
+                let position = position.ok_or_else(|| format!("the state from before index {index} is not kept"))?;
+                // The history's settings stay as they are.
+                Self { history: self.history.clone(), ..kept.remove(position).state.clone() }
+            }
+        };
+        self.leave_out_deleted_tokens(&mut restored, replacement, effects.index);
+        self.pass_access_to(&mut restored, replacement, effects.author);
+        let old = self.clone();
+        self.swap_in(restored, replacement.revives_tokens, effects);
+        self.delay_locks_of(&old);
+        self.kept = kept;
+        self.keep(Replaced { index: effects.index, time_ms: effects.wall_ms }, old);
+        Ok(())
+    }
+
+    /// The staged state, if all its steps have arrived.
+    fn complete_restore(&self, id: Uuid, steps: u64) -> Outcome<Self> {
         let staging = self.staging.as_ref().filter(|staging| staging.id == id).ok_or_else(|| not_in_progress(id))?;
         if staging.steps != steps {
             return Err(format!("restore {id} ends after {steps} steps, but {} arrived", staging.steps).into());
         }
-        // The federation belongs to the cluster, not to the archive.
-        let staged = Self { federated: self.federated.clone(), ..staging.state.clone() };
-        let mut restored = StateBuilder::continuing(staged).finish();
-        let saved = restored.header;
-        if saved.index >= INDEX_MAX {
-            return Err(format!("restore {id} has index {}, and the limit is {INDEX_MAX}", saved.index).into());
+        match staging.state.index() {
+            index @ INDEX_MAX.. => Err(format!("restore {id} has index {index}, and the limit is {INDEX_MAX}").into()),
+            _ => Ok(staging.state.clone()),
         }
+    }
+
+    /// Those who held a lock in the old state, and don't in this one, get time to stop before anybody else has it.
+    fn delay_locks_of(&mut self, old: &Self) {
+        let clock_ms = self.header.clock_ms;
+        let mut delays =
+            Vec::from_iter(old.keys.delays().map(|(key, until)| (key.clone(), until.saturating_sub(clock_ms))));
+        for (key, held) in old.held_keys() {
+            let now = self.keys.get(key).cloned();
+            if now.as_ref().is_some_and(|now| now.session == held.session) {
+                continue;
+            }
+            if let Some(now) = now {
+                self.keys.put(key.clone(), Arc::new(KeyEntry { session: None, ..KeyEntry::clone(&now) }));
+            }
+            delays.extend(held.session.and_then(|id| old.sessions.get(id)).map(|it| (key.clone(), it.lock_delay_ms())));
+        }
+        for (key, delay_ms) in delays {
+            let is_free = self.keys.get(&key).is_none_or(|entry| entry.session.is_none());
+            if is_free && self.keys.delayed_until(&key) < clock_ms.saturating_add(delay_ms) {
+                self.start_lock_delay(key, delay_ms);
+            }
+        }
+    }
+
+    /// Swaps a state in. Its entries keep their indices. From now on all answers have at least the index of this
+    /// command, which is larger than any that either state has given out.
+    fn swap_in(&mut self, restored: Self, revives_tokens: bool, effects: &mut Effects) {
+        // The federation belongs to the cluster, not to the archive.
+        let mut restored = StateBuilder::continuing(Self { federated: self.federated.clone(), ..restored }).finish();
+        let saved = restored.header;
         let index = effects.index.max(saved.index + 1);
         let clock_ms = self.header.clock_ms;
         restored.header = Header {
@@ -110,7 +182,6 @@ impl State {
         }
         // The CA belongs to the cluster too: the certificates of running agents must stay valid.
         restored.ca = self.ca.take();
-        self.pass_access_to(&mut restored);
         restored.roster = self.roster.take();
         // That of services is the archive's, if it has one. The new index voids what was proposed for the old one.
         restored.service_ca = restored.service_ca.or_else(|| self.service_ca.take());
@@ -119,7 +190,7 @@ impl State {
         }
         restored.migration = self.migration.take();
         let saved_history = std::mem::replace(&mut restored.history, self.history.take());
-        restored.federate_restored();
+        restored.federate_restored(revives_tokens);
         // Clients may still have the addresses that were given out since the archive was made.
         restored.virtual_ips.last = restored.virtual_ips.last.max(self.virtual_ips.last);
         // The archive may be from before virtual IPs. The restore's index covers what this touches.
@@ -132,8 +203,13 @@ impl State {
             |own| own.settings_after_restore(saved_history.as_deref().map(History::settings), clock_ms),
             effects,
         );
-        Ok(())
     }
+}
+
+/// For a restore whose leader has said nothing about its origin or its policies.
+fn unplanned(id: Uuid, steps: u64) -> Replacement {
+    let source = RestoreSource::Staged { id, steps, is_own: false };
+    Replacement { source, revives_tokens: false, access_policies: vec![MANAGEMENT_POLICY] }
 }
 
 fn not_in_progress(id: Uuid) -> String {

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use crate::{
-    ANONYMOUS_TOKEN, AclEntry, AclId, Federate, Grants, JOIN_TOKENS_MAX, JOINED_DATACENTERS_MAX, JOINED_NODES_MAX,
-    JoinToken, JoinedNode, Link, MANAGEMENT_POLICY, OPEN_POLICY, REVOKED_NODES_MAX, Refusal, Response, Roster,
-    RosterOperation, State, Token, fold,
+    Federate, JOIN_TOKENS_MAX, JOINED_DATACENTERS_MAX, JOINED_NODES_MAX, JoinToken, JoinedNode, REVOKED_NODES_MAX,
+    Refusal, Response, Roster, RosterOperation, State, fold,
 };
 
 impl State {
@@ -31,48 +30,6 @@ impl State {
         }
         self.roster = Some(Arc::new(roster));
         Response::Done
-    }
-
-    /// In a cluster that is joined with tokens, a restore locks out neither the nodes nor the operators, and lets nobody
-    /// bootstrap the ACLs. The archive may be of a different cluster, or of one without ACLs.
-    pub(super) fn pass_access_to(&self, restored: &mut Self) {
-        let Some(roster) = &self.roster else { return };
-        Arc::make_mut(&mut restored.acl).bootstrapped = restored.acl.bootstrapped.or(self.acl.bootstrapped);
-        let policy = self.policy(MANAGEMENT_POLICY).filter(|_| restored.policy(MANAGEMENT_POLICY).is_none());
-        let of_nodes = roster.nodes.values().filter_map(|node| self.token(node.id));
-        let manages = |token: &&Arc<Token>| {
-            token.auth_method.is_empty() && token.grants.policies.iter().any(|link| link.id == MANAGEMENT_POLICY)
-        };
-        let tokens = of_nodes.chain(self.acl.tokens.values().filter(manages)).map(|token| {
-            let mut token = Token::clone(token);
-            token.grants.policies.retain(|link| link.id == MANAGEMENT_POLICY || restored.policy(link.id).is_some());
-            token.grants.roles.retain(|link| restored.role(link.id).is_some());
-            AclEntry::Token(token.into())
-        });
-        for entry in Vec::from_iter(policy.cloned().map(AclEntry::Policy).into_iter().chain(tokens)) {
-            if !restored.acl.is_taken(&entry) {
-                Arc::make_mut(&mut restored.acl).put(entry);
-            }
-        }
-        self.pass_open_access_to(restored);
-    }
-
-    /// Programs without a token keep the access that they have now. They neither lose it nor get it back.
-    fn pass_open_access_to(&self, restored: &mut Self) {
-        let acl = Arc::make_mut(&mut restored.acl);
-        acl.remove(&AclId::Policy(OPEN_POLICY));
-        acl.release(&AclId::Policy(OPEN_POLICY));
-        let is_open = |link: &Link| link.id == OPEN_POLICY;
-        let Some(now) = self.token(ANONYMOUS_TOKEN).filter(|token| token.grants.policies.iter().any(is_open)) else {
-            return;
-        };
-        let policy = self.policy(OPEN_POLICY).cloned().map(AclEntry::Policy).filter(|policy| !acl.is_taken(policy));
-        let Some(policy) = policy else { return };
-        acl.put(policy);
-        let bare = || Token { grants: Grants::default(), ..Token::clone(now) };
-        let mut anonymous = acl.tokens.get(&ANONYMOUS_TOKEN).map_or_else(bare, |token| Token::clone(token));
-        anonymous.grants.policies.push(Link::to(OPEN_POLICY));
-        acl.put(AclEntry::Token(anonymous.into()));
     }
 }
 

@@ -9,11 +9,6 @@ use crate::{
     Check, CheckStatus, Key, Refusal, Response, Session, SessionBehavior, SessionId, Stamp, State, Topic, upgrade,
 };
 
-/// The longest lock delay, whatever a session or an archive asks for: one minute, as in Consul.
-pub(super) const LOCK_DELAY_MS_MAX: u64 = 60_000;
-
-const NS_PER_MS: u64 = 1_000_000;
-
 impl State {
     /// Creates a session if its node and all its checks exist and no check is critical. Checks that follow it may be
     /// critical, since it makes them pass.
@@ -92,7 +87,6 @@ impl State {
         let id = session.id;
         touch(session, effects);
         self.delete_queries_of(id, effects);
-        let delay_ms = session.lock_delay_ns.max(0).unsigned_abs().div_ceil(NS_PER_MS).min(LOCK_DELAY_MS_MAX);
         let keys: Vec<Key> = self.keys.held_by(id).cloned().collect();
         for key in keys {
             effects.note(|| Event::of_lock(&key, session, cause.clone()));
@@ -100,9 +94,7 @@ impl State {
                 SessionBehavior::Release => self.release(&key, effects),
                 SessionBehavior::Delete => self.delete(&key, effects),
             }
-            if delay_ms > 0 {
-                self.keys.delay(key, self.header.clock_ms.saturating_add(delay_ms));
-            }
+            self.start_lock_delay(key, session.lock_delay_ms());
         }
     }
 

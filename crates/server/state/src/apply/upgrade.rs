@@ -1,11 +1,13 @@
-//! How the state behaves in the formats before [`FORMAT_BASELINE`](crate::FORMAT_BASELINE).
+//! How the state behaves in the formats of earlier releases.
 //!
-//! No leader writes commands in them any more. But a server that replays an old log must reach the state that its
-//! release did, so none of these rules ever changes.
+//! A server that replays an old log must reach the state that its release did, so none of these rules ever changes.
 
+use std::collections::BTreeSet;
+
+use super::undo::has_prefix;
 use crate::effects::{Aspect, Effects};
-use crate::history::{History, Horizon, Settings};
-use crate::{FORMAT_FIRST, Format, State, Topic};
+use crate::history::{AclBefore, Action, Event, History, Horizon, Log, Settings, Undo, UndoPlan, UndoStep};
+use crate::{AclId, FORMAT_FIRST, FORMAT_OF_ROLLBACKS, Format, State, Topic};
 
 /// Commands are refused for making something too large: the answer of a transaction that writes, the tags of a service,
 /// the data of a node.
@@ -23,7 +25,34 @@ pub const VIRTUAL_IPS: Format = 15;
 /// Changes are recorded.
 pub const HISTORY: Format = 16;
 
+/// An event as a format records it. Older ones have neither old ACL entries nor the names of tokens.
+pub(crate) fn event_in(format: Format, event: Event) -> Event {
+    match event {
+        Event::Acl { id, name, action, .. } if format < FORMAT_OF_ROLLBACKS => {
+            let name = if matches!(id, AclId::Token(_)) { String::new() } else { name };
+            Event::Acl { id, name, action, before: AclBefore::default() }
+        }
+        event => event,
+    }
+}
+
 impl State {
+    /// The possible steps of an undo by release 0.1.3, which left out every key that was written since.
+    pub(super) fn plan_undo_by_stamps(&self, history: &History, Undo { index, prefix }: &Undo) -> Option<UndoPlan> {
+        let written =
+            BTreeSet::from_iter(history.entries_after(Log::Keys, *index).filter_map(|entry| entry.what.key()));
+        let possible = self.changes_at(history, *index, prefix).ok()?.into_iter().filter(|change| {
+            let modified = self.keys.get(&change.key).map(|entry| entry.stamp.modified);
+            has_prefix(&change.key, prefix)
+                && modified == (change.action != Action::Deleted).then_some(*index)
+                && !written.contains(&change.key)
+                && self.obstacle(change).is_none()
+        });
+        let steps =
+            possible.map(|it| UndoStep { key: it.key.clone(), action: it.action, old: it.old.clone(), conflict: None });
+        Some(UndoPlan { steps: steps.collect(), missing: 0 })
+    }
+
     /// Whether the active format has the rule that began with format `since`.
     pub(crate) fn follows(&self, since: Format) -> bool {
         self.header.format >= since

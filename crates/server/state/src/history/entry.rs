@@ -6,14 +6,21 @@ use uuid::Uuid;
 
 use super::Log;
 use crate::redact::Secrets;
-use crate::{AclEntry, AclId, Check, CheckStatus, ConfigEntry, Index, Key, KeyEntry, Service, Session, SessionId};
+use crate::{
+    AclEntry, AclId, Check, CheckStatus, ConfigEntry, Grants, Index, Key, KeyEntry, Secret, Service, Session,
+    SessionId, Token,
+};
 
-/// What an entry counts for besides its texts. Like the next two, it is part of the format.
+/// What an entry counts for besides its texts. Like the next four, it is part of the format.
 const ENTRY_BYTES: usize = 112;
 /// What an old value counts for besides its bytes.
 const OLD_VALUE_BYTES: usize = 96;
 /// What an event counts for besides its entry and its texts.
 const EVENT_BYTES: usize = 256;
+/// What each grant of an old token or role counts for.
+const GRANT_BYTES: usize = 128;
+/// What each link to a deleted policy or role counts for.
+const LINK_BYTES: usize = 32;
 
 /// The kind of config entry whose old values are never kept.
 const KIND_WITH_PRIVATE_KEY: &str = "inline-certificate";
@@ -138,10 +145,11 @@ pub enum Event {
     /// An ACL entry changed.
     Acl {
         id: AclId,
-        /// The name of a policy or a role; otherwise empty.
+        /// The name of a policy or a role, or a token's name or else its description; otherwise empty.
         name: String,
         /// What was done.
         action: Action,
+        before: AclBefore,
     },
     /// The node with this name entered or left the catalog.
     Node(String, Action),
@@ -177,6 +185,32 @@ pub enum Event {
         /// What happened, for people.
         text: String,
     },
+}
+
+/// What it takes to undo a change to an ACL entry. Exists since format 22.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AclBefore {
+    /// The entry; `None` if there was none, or it wasn't kept. A token's secret is empty.
+    pub entry: Option<AclEntry>,
+    /// The tokens and roles that lost their links to it.
+    pub linked_from: Vec<AclId>,
+}
+
+impl AclBefore {
+    fn bytes(&self) -> usize {
+        let of_grants = |grants: &Grants| {
+            let Grants { policies, roles, services, nodes, templates } = grants;
+            GRANT_BYTES * (policies.len() + roles.len() + services.len() + nodes.len() + templates.len())
+        };
+        let of_entry = self.entry.as_ref().map(|entry| match entry {
+            AclEntry::Token(token) => token.description.len() + of_grants(&token.grants),
+            AclEntry::Policy(policy) => policy.description.len() + policy.rules.len(),
+            AclEntry::Role(role) => role.description.len() + of_grants(&role.grants),
+            AclEntry::BindingRule(rule) => rule.description.len() + rule.selector.len() + rule.bind_name.len(),
+            AclEntry::AuthMethod(_) => 0,
+        });
+        of_entry.map_or(0, |bytes| EVENT_BYTES + bytes) + LINK_BYTES * self.linked_from.len()
+    }
 }
 
 /// Why the history lacks changes to keys.
@@ -305,6 +339,11 @@ impl What {
                 let event = Event::Config { kind: kind.clone(), name: name.clone(), action: *action, old: None };
                 Some(Self::Event(event.into()))
             }
+            (_, Some(Event::Acl { id, name, action, before: AclBefore { entry: Some(_), .. } })) => {
+                let event =
+                    Event::Acl { id: id.clone(), name: name.clone(), action: *action, before: AclBefore::default() };
+                Some(Self::Event(event.into()))
+            }
             (_, Some(Event::Check(check))) if !check.output.is_empty() => {
                 Some(Self::Event(Event::Check(CheckChange { output: String::new(), ..check.clone() }).into()))
             }
@@ -334,8 +373,8 @@ impl Event {
             Self::LockLost { node, cause: LockLoss::CheckFailed(id) | LockLoss::CheckRemoved(id), .. } => {
                 node.len() + id.len()
             }
-            Self::Acl { name: text, .. }
-            | Self::Instance { service: text, .. }
+            Self::Acl { name, before, .. } => name.len() + before.bytes(),
+            Self::Instance { service: text, .. }
             | Self::LockLost { node: text, .. }
             | Self::Elected { server: text, .. }
             | Self::Recovery { text, .. } => text.len(),
@@ -358,13 +397,26 @@ impl Event {
         let name = match entry {
             AclEntry::Policy(policy) => policy.name.clone(),
             AclEntry::Role(role) => role.name.clone(),
-            AclEntry::Token(_) | AclEntry::AuthMethod(_) | AclEntry::BindingRule(_) => String::new(),
+            AclEntry::Token(token) => clipped(token.label()),
+            AclEntry::AuthMethod(_) | AclEntry::BindingRule(_) => String::new(),
         };
-        Self::Acl { id: entry.id(), name, action }
+        Self::Acl { id: entry.id(), name, action, before: AclBefore::default() }
     }
 
-    pub(crate) fn of_deleted_token(accessor: Uuid) -> Self {
-        Self::Acl { id: AclId::Token(accessor), name: String::new(), action: Action::Deleted }
+    /// Adds the old entry to a change of one. An auth method's settings may have credentials, and its tokens are not worth
+    /// keeping, since their holders can log in again.
+    pub(crate) fn replacing(mut self, old: &AclEntry, linked_from: impl FnOnce() -> Vec<AclId>) -> Self {
+        let entry = match old {
+            AclEntry::Token(token) if token.auth_method.is_empty() => {
+                Token { secret: Secret::default(), ..Token::clone(token) }.into()
+            }
+            AclEntry::Token(_) | AclEntry::AuthMethod(_) => return self,
+            AclEntry::Policy(_) | AclEntry::Role(_) | AclEntry::BindingRule(_) => old.clone(),
+        };
+        if let Self::Acl { before, .. } = &mut self {
+            *before = AclBefore { entry: Some(entry), linked_from: linked_from() };
+        }
+        self
     }
 
     pub(crate) fn of_lock(key: &Key, session: &Session, cause: LockLoss) -> Self {

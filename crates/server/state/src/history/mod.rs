@@ -2,15 +2,17 @@
 //!
 //! The history is part of the replicated state, so it survives whatever that survives. It has five [logs](Log), each
 //! with its own share of the bytes. A change to a key holds the entry that it replaced, which costs no copy. The new
-//! value is in the key's next change, or is its current one.
+//! value is in the key's next change, or is its current one. The last large change to keys is kept even if its
+//! log has no room for it.
 //!
 //! **Invariants**
 //! - What is kept depends only on the commands. Sizes are counted by fixed rules, and never measured.
 //! - A log has every change after its [`Horizon`], or says that it hasn't: by [`Entry::follows_gap`], by an
 //!   [`Event::KeysUnknown`], or by an excluded prefix. So a read of the past is right, or refused.
-//! - No type here has a place for a token's secret or a CA's key.
+//! - No token's secret and no CA's key is ever put here.
 
 mod entry;
+mod large;
 mod past;
 mod queue;
 mod recording;
@@ -19,15 +21,19 @@ mod undo;
 
 use std::sync::Arc;
 
-pub use self::entry::{Action, Author, CheckChange, Entry, Event, Gap, KeyChange, LockLoss, Subject, What};
+pub use self::entry::{AclBefore, Action, Author, CheckChange, Entry, Event, Gap, KeyChange, LockLoss, Subject, What};
+use self::large::Large;
 pub(crate) use self::past::overlap;
 pub use self::past::{Moment, Past, PastError};
 use self::queue::Queue;
 pub(crate) use self::recording::Origin;
 pub use self::recording::common_prefix;
 pub use self::settings::{InvalidSettings, Settings, SettingsChange};
-pub use self::undo::{Conflict, Undo, UndoError, UndoPlan, UndoStep};
+pub use self::undo::{AclUndoPlan, Conflict, Undo, UndoError, UndoPlan, UndoStep};
 use crate::{Index, Key};
+
+/// On a small disk, the last large change may be this many times as large as all logs together. It is part of the format.
+pub const LARGE_PER_DISK_LIMIT: u64 = 2;
 
 /// What can be done with the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,8 +42,17 @@ pub enum Operation {
     Configure(SettingsChange),
     /// Forget all changes to the keys with this prefix.
     Purge(Key),
-    /// Take back a change to keys, if this many of them can still be taken back.
+    /// Like [`Self::TakeBack`], by the rules of release 0.1.3. Nothing proposes it any more, but logs have it.
     Undo(Undo, usize),
+    /// Take back a change to keys, if this many of them can still be taken back. Exists since format 22, like the next
+    /// three.
+    TakeBack(Undo, usize),
+    /// Take back all later changes to keys, if this many of them can still be taken back.
+    Revert(Undo, usize),
+    /// Take back the change to an ACL entry that has this index.
+    TakeBackAcl(Index),
+    /// Keep no more bytes than this, because the disk is small; `None` lifts that limit.
+    FitDisk(Option<u64>),
     /// Record something that the state doesn't see, such as an election.
     Note(Event),
     /// Do nothing. Like every command, it moves the clock, which expires old changes.
@@ -92,6 +107,10 @@ pub enum Record {
     Log(Log, Horizon, u64),
     /// The next entry of a log.
     Entry(Log, Entry),
+    /// The next entry of the last large change. Exists since format 22, like the next.
+    Large(Entry),
+    /// How many bytes the disk has room for.
+    DiskLimit(u64),
 }
 
 /// See the module's description.
@@ -99,6 +118,9 @@ pub enum Record {
 pub struct History {
     settings: Arc<Settings>,
     logs: [Queue; Log::ALL.len()],
+    large: Large,
+    /// How many bytes the disk has room for, if that is less than the settings allow.
+    disk_limit: Option<u64>,
 }
 
 impl PartialEq for History {
@@ -110,7 +132,7 @@ impl PartialEq for History {
 impl History {
     /// A history that begins now.
     pub(crate) fn starting_at(horizon: Horizon) -> Self {
-        Self { settings: Arc::default(), logs: Log::ALL.map(|_| Queue::starting_at(horizon)) }
+        Self { logs: Log::ALL.map(|_| Queue::starting_at(horizon)), ..Self::default() }
     }
 
     pub fn settings(&self) -> &Settings {
@@ -139,13 +161,39 @@ impl History {
 
     /// How many bytes a log may have.
     pub fn bytes_max(&self, log: Log) -> u64 {
-        log.share_of(self.settings.bytes_max)
+        log.share_of(self.settings.bytes_max.min(self.disk_limit.unwrap_or(u64::MAX)))
+    }
+
+    /// How many bytes the disk has room for, if it is too small for all that the history may keep.
+    pub fn disk_limit(&self) -> Option<u64> {
+        self.disk_limit
+    }
+
+    /// How many bytes the last large change counts for, if its log doesn't have it.
+    pub fn large_bytes(&self) -> u64 {
+        self.large.bytes()
+    }
+
+    /// What one command did, as far as a log has it. Newest first.
+    pub fn entries_at(&self, log: Log, index: Index) -> impl Iterator<Item = &Entry> {
+        let large = self.large.entries_at(index).filter(|_| log == Log::Keys).unwrap_or_default();
+        let logged = self.newest_first(log).skip_while(move |entry| entry.index > index);
+        large.iter().rev().chain(logged.take_while(move |entry| entry.index == index && large.is_empty()))
+    }
+
+    /// The entries of a log after an index, newest first. The last large change stands in for its gap.
+    pub fn entries_after(&self, log: Log, index: Index) -> impl Iterator<Item = &Entry> {
+        self.newest_first(log).take_while(move |entry| entry.index > index).flat_map(move |entry| {
+            let large = self.large.entries_at(entry.index).filter(|_| log == Log::Keys);
+            large.unwrap_or(std::slice::from_ref(entry)).iter().rev()
+        })
     }
 
     /// Whether an entry is too old to keep at this time.
     pub fn has_expired(&self, now_ms: u64) -> bool {
         let oldest_ms = now_ms.saturating_sub(self.settings.age_max_ms);
-        self.logs.iter().any(|log| log.oldest().is_some_and(|entry| entry.clock_ms < oldest_ms))
+        let mut oldest = self.logs.iter().filter_map(Queue::oldest).chain(self.large.entries().first());
+        oldest.any(|entry| entry.clock_ms < oldest_ms)
     }
 
     /// Whether one of the next commands may take long, because a large log is due to be thinned out.
@@ -157,6 +205,9 @@ impl History {
     pub(crate) fn expire(&mut self, now_ms: u64) {
         let oldest_ms = now_ms.saturating_sub(self.settings.age_max_ms);
         self.logs.iter_mut().for_each(|log| log.forget_before(oldest_ms));
+        if self.large.entries().first().is_some_and(|entry| entry.clock_ms < oldest_ms) {
+            self.large = Large::default();
+        }
     }
 
     pub(crate) fn records(&self) -> impl Iterator<Item = Record> {
@@ -165,13 +216,18 @@ impl History {
             // It comes last, because adding the entries again changes the count.
             entries.chain([Record::Log(log, queue.horizon, queue.added_bytes)])
         });
-        std::iter::once(Record::Settings(Settings::clone(&self.settings))).chain(of_logs)
+        std::iter::once(Record::Settings(Settings::clone(&self.settings)))
+            .chain(self.disk_limit.map(Record::DiskLimit))
+            .chain(of_logs)
+            .chain(self.large.entries().iter().cloned().map(Record::Large))
     }
 
     pub(crate) fn load(&mut self, record: Record) {
         match record {
             Record::Settings(settings) => self.settings = Arc::new(settings),
             Record::Entry(log, entry) => self.logs[log as usize].push(entry),
+            Record::Large(entry) => self.large.push(entry),
+            Record::DiskLimit(bytes) => self.disk_limit = Some(bytes),
             Record::Log(log, horizon, added_bytes) => {
                 let queue = &mut self.logs[log as usize];
                 queue.horizon = horizon;

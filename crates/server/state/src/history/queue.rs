@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
-use super::{Entry, Horizon, Subject};
+use super::large::Large;
+use super::{Entry, Horizon, KeyChange, Subject, What};
 use crate::tables::Table;
 
 /// How many entries thinning leaves a subject. Like the next, it is part of the format.
@@ -96,9 +97,9 @@ impl Queue {
         self.unsealed().chain(self.sealed_slots().rev()).map(|slot| &slot.entry)
     }
 
-    pub(super) fn oldest_first(&self) -> impl Iterator<Item = &Entry> {
-        let unsealed = Vec::from_iter(self.unsealed());
-        self.sealed_slots().chain(unsealed.into_iter().rev()).map(|slot| &slot.entry)
+    pub(super) fn oldest_first(&self) -> impl Iterator<Item = &Entry> + Clone {
+        let unsealed = std::iter::once_with(|| Vec::from_iter(self.unsealed()).into_iter().rev());
+        self.sealed_slots().chain(unsealed.flatten()).map(|slot| &slot.entry)
     }
 
     pub(super) fn newest(&self) -> Option<&Entry> {
@@ -123,12 +124,18 @@ impl Queue {
         }
     }
 
-    /// Makes room until the log is no larger than this.
-    pub(super) fn fit(&mut self, bytes_max: u64) {
+    /// Makes room until the log is no larger than this. Changes to several keys are offered to `large` before they go.
+    pub(super) fn fit(&mut self, bytes_max: u64, mut large: Option<&mut Large>) {
         if self.added_bytes >= self.bytes_between_thinnings(bytes_max) {
             self.thin_out(bytes_max / SUBJECTS_MIN);
         }
         while self.bytes > bytes_max {
+            if let Some(large) = &mut large
+                && let Some(&Entry { index, what: What::Key(KeyChange { keys_in_command: 2.., .. }), .. }) =
+                    self.oldest()
+            {
+                large.offer(self.oldest_first().take_while(|entry| entry.index == index), bytes_max);
+            }
             self.forget_oldest_command();
         }
     }
@@ -162,13 +169,13 @@ impl Queue {
     }
 
     /// The number of each segment, with those of its entries that haven't gone.
-    fn segments(&self) -> impl DoubleEndedIterator<Item = (u64, &[Slot])> {
+    fn segments(&self) -> impl DoubleEndedIterator<Item = (u64, &[Slot])> + Clone {
         let first = self.sealed.first().map(|(number, _)| *number);
         let gone = move |number| if Some(number) == first { self.gone } else { 0 };
         self.sealed.iter().map(move |(number, slots)| (*number, &slots[gone(*number)..]))
     }
 
-    fn sealed_slots(&self) -> impl DoubleEndedIterator<Item = &Slot> {
+    fn sealed_slots(&self) -> impl DoubleEndedIterator<Item = &Slot> + Clone {
         self.segments().flat_map(|(_, slots)| slots)
     }
 

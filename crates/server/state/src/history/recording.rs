@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use super::large::Large;
 use super::queue::Verdict;
-use super::{Author, Entry, Event, Gap, History, KeyChange, Log, Settings, SettingsChange, What};
+use super::{Author, Entry, Event, Gap, History, KeyChange, LARGE_PER_DISK_LIMIT, Log, Settings, SettingsChange, What};
 use crate::{Index, Key};
 
 /// What all entries of one command have in common.
@@ -13,6 +14,15 @@ pub(crate) struct Origin {
     pub(crate) time_ms: u64,
     pub(crate) clock_ms: u64,
     pub(crate) author: Author,
+    /// Whether the active format has a place for the last large change.
+    pub(crate) keeps_large: bool,
+}
+
+impl Origin {
+    fn entry(self, what: What) -> Entry {
+        let Self { index, time_ms, clock_ms, author, .. } = self;
+        Entry { index, time_ms, clock_ms, author, follows_gap: false, what }
+    }
 }
 
 impl History {
@@ -21,12 +31,35 @@ impl History {
         let bytes_before = Log::ALL.map(|log| self.bytes(log));
         self.add_keys(origin, changes);
         events.for_each(|event| self.add_event(origin, event, bytes_before));
-        for (log, queue) in Log::ALL.into_iter().zip(&mut self.logs) {
-            queue.fit(log.share_of(self.settings.bytes_max));
+        self.fit(origin.keeps_large);
+    }
+
+    fn fit(&mut self, keeps_large: bool) {
+        for log in Log::ALL {
+            let bytes_max = self.bytes_max(log);
+            self.logs[log as usize].fit(bytes_max, keeps_large.then_some(&mut self.large));
+        }
+        // Somebody who deletes keys to make room on a small disk must get it.
+        if self.disk_limit.is_some_and(|limit| self.large.bytes() > limit.saturating_mul(LARGE_PER_DISK_LIMIT)) {
+            self.large = Large::default();
         }
     }
 
-    /// Adds all changes of a command, or only that there were too many.
+    /// Sets how many bytes the disk has room for, and makes do with them.
+    pub(crate) fn fit_disk(&mut self, limit: Option<u64>) {
+        self.disk_limit = limit;
+        self.fit(true);
+    }
+
+    /// Frees what a lower size no longer allows. That includes the last large change, if it is larger still.
+    pub(crate) fn shrink(&mut self) {
+        self.fit(false);
+        if self.large.bytes() > self.settings.bytes_max {
+            self.large = Large::default();
+        }
+    }
+
+    /// Adds all changes of a command, or marks a gap if there are too many.
     fn add_keys(&mut self, origin: Origin, changes: Vec<KeyChange>) {
         let keys_in_command = u32::try_from(changes.len()).unwrap_or(u32::MAX);
         let settings = &self.settings;
@@ -39,6 +72,10 @@ impl History {
         } else if let (Some(first), Some(last)) = (kept.first().and_then(What::key), kept.last().and_then(What::key)) {
             let gap = Event::of_gap(&common_prefix(first, last), Gap::TooLarge(kept.len() as u64));
             self.push(Log::Keys, origin, What::Event(gap.into()));
+            if origin.keeps_large {
+                let entries = Vec::from_iter(kept.into_iter().map(|what| origin.entry(what)));
+                self.large.offer(entries.iter(), self.bytes_max(Log::Keys));
+            }
         }
     }
 
@@ -60,8 +97,8 @@ impl History {
         }
     }
 
-    fn push(&mut self, log: Log, Origin { index, time_ms, clock_ms, author }: Origin, what: What) {
-        self.logs[log as usize].push(Entry { index, time_ms, clock_ms, author, follows_gap: false, what });
+    fn push(&mut self, log: Log, origin: Origin, what: What) {
+        self.logs[log as usize].push(origin.entry(what));
     }
 
     /// Forgets everything about the keys with a prefix. Returns the event that marks the gap.
@@ -70,6 +107,7 @@ impl History {
         for log in &mut self.logs {
             log.revise(|entry| if entry.what.key().is_some_and(is_purged) { Verdict::Drop } else { Verdict::Keep });
         }
+        self.large = self.large.entries().iter().filter(|it| !it.what.key().is_some_and(is_purged)).cloned().collect();
         Event::of_gap(prefix, Gap::Purged)
     }
 
@@ -94,6 +132,7 @@ impl History {
             None => Verdict::Keep,
         };
         self.logs.iter_mut().for_each(|log| log.revise(without_value));
+        self.large = Large::default();
     }
 
     /// The settings after the restore of a snapshot that has these, or none.

@@ -1,14 +1,14 @@
-//! The plan for taking back what one command did to keys.
+//! The plans for taking back changes.
 
 use std::sync::Arc;
 
-use super::{Action, Horizon};
-use crate::{Index, Key, KeyEntry};
+use super::{AclBefore, Action, Horizon};
+use crate::{AclId, Index, Key, KeyEntry};
 
 /// Which change to take back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Undo {
-    /// The index of its command.
+    /// The index of its command. For a revert, the last index whose changes stay.
     pub index: Index,
     /// Only its keys with this prefix.
     pub prefix: Key,
@@ -17,7 +17,7 @@ pub struct Undo {
 /// What taking back a change would do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UndoPlan {
-    /// One step for each key, in order. There is at least one.
+    /// One step for each key that is not as it was, in order.
     pub steps: Vec<UndoStep>,
     /// How many more keys the command changed, under any prefix, that the history lacks. It is 0 if none of them can
     /// have the prefix that was asked for.
@@ -36,7 +36,21 @@ pub struct UndoStep {
     pub conflict: Option<Conflict>,
 }
 
-/// Why a change to one key can't be taken back.
+/// What taking back a change to an ACL entry would do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AclUndoPlan {
+    pub id: AclId,
+    /// Its name, as the history has it.
+    pub name: String,
+    /// What the command did to it.
+    pub action: Action,
+    /// What to go back to. Without an entry, it is deleted.
+    pub before: AclBefore,
+    /// What is in the way.
+    pub conflict: Option<Conflict>,
+}
+
+/// Why a change to one key or entry can't be taken back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Conflict {
@@ -52,6 +66,12 @@ pub enum Conflict {
     OnlyLock,
     /// It was to be deleted with its session. Without the lock, nothing would ever delete it.
     Ephemeral,
+    /// It may have the only copy of a value that was moved here, and that doesn't go back to its old key.
+    OnlyCopy,
+    /// It is a prefix under which the history lacks changes.
+    Gap,
+    /// It is a policy or a role that others link to by now.
+    InUse,
 }
 
 /// Why nothing of a change can be taken back.

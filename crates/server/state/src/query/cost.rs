@@ -94,7 +94,9 @@ impl State {
                     || exceeds(self.keys.delays(), left)
                     || exceeds(self.virtual_ips.iter(), left)
             }
-            Operation::Restore(RestoreStep::Commit { .. }) | Operation::Migrate(..) => true,
+            Operation::Restore(RestoreStep::Commit { .. } | RestoreStep::Replace(_) | RestoreStep::DiscardKept)
+            | Operation::Migrate(..) => true,
+            Operation::Folder(change) => self.keys.under(&change.prefix).any(|_| takes(2, left)),
             Operation::Restore(RestoreStep::Add { records, .. }) => takes(records.len(), left),
             Operation::UpdateCoordinates(updates) => takes(updates.len(), left),
             Operation::QueryCreate(_) | Operation::QueryUpdate(_) | Operation::QueryDelete(_) => {

@@ -37,7 +37,7 @@ impl State {
         let mut then: BTreeMap<&Key, Version<'_>> =
             current.map(|(key, entry)| (key, Version::Present(entry))).collect();
         let mut gaps = Vec::from_iter(&history.settings().excluded);
-        for Entry { what, follows_gap, .. } in history.newest_first(Log::Keys).take_while(|entry| entry.index > index) {
+        for Entry { what, follows_gap, .. } in history.entries_after(Log::Keys, index) {
             match what {
                 What::Key(change) if is_wanted(&change.key) => {
                     let version = match &change.old {
@@ -69,7 +69,8 @@ impl State {
         Ok(past)
     }
 
-    fn index_at(&self, history: &History, moment: Moment) -> Result<Index, PastError> {
+    /// The index that a moment stands for.
+    pub fn index_at(&self, history: &History, moment: Moment) -> Result<Index, PastError> {
         let horizon = history.horizon(Log::Keys);
         // An event such as an election has an index, but is no write.
         let newest = Log::ALL.into_iter().filter_map(|log| history.newest(log)).map(|entry| entry.index);

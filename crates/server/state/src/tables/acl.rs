@@ -4,9 +4,12 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use super::deleted_tokens::DeletedTokens;
 use crate::redact::is_chosen;
 use crate::tables::{Name, Set, Table, fold};
-use crate::{ANONYMOUS_TOKEN, AclEntry, AclId, AuthMethod, BindingRule, Index, Policy, Role, SecretDigest, Token};
+use crate::{
+    ANONYMOUS_TOKEN, AclEntry, AclId, AuthMethod, BindingRule, Index, Policy, Role, SecretDigest, Token, TokenRecord,
+};
 
 /// The family of ACL entries. Only [`Acl::put`] and [`Acl::remove`] change the tables, which keeps the indices true.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -18,6 +21,9 @@ pub(crate) struct Acl {
     pub(crate) rules: Table<Uuid, Arc<BindingRule>>,
     /// The index at which the system was last bootstrapped.
     pub(crate) bootstrapped: Option<Index>,
+    pub(crate) deleted: DeletedTokens,
+    /// The tokens that came with a different cluster's snapshot. They don't outlast the next restore.
+    pub(crate) imported: Set<Uuid>,
     by_secret: Table<SecretDigest, Uuid>,
     /// The tokens whose secret is not a UUID.
     with_chosen_secret: Set<Uuid>,
@@ -46,6 +52,14 @@ impl Acl {
             .chain(self.methods.values().cloned().map(AclEntry::AuthMethod))
             .chain(self.rules.values().cloned().map(AclEntry::BindingRule))
             .chain(self.tokens.values().cloned().map(AclEntry::Token))
+    }
+
+    pub(crate) fn load(&mut self, record: TokenRecord) {
+        match record {
+            TokenRecord::Deleted(deleted) => self.deleted.put(deleted),
+            TokenRecord::Secret(index, secret) => drop(self.deleted.secrets.insert(index, secret)),
+            TokenRecord::Imported(accessor) => drop(self.imported.insert(accessor, ())),
+        }
     }
 
     pub(crate) fn token_by_secret(&self, secret: &SecretDigest) -> Option<&Arc<Token>> {
@@ -77,6 +91,11 @@ impl Acl {
 
     /// The global tokens that an auth method has issued; none for any other entry.
     pub(crate) fn global_tokens_of(&self, id: &AclId) -> Vec<Arc<Token>> {
+        Vec::from_iter(self.tokens_of(id).into_iter().filter(|token| !token.is_local))
+    }
+
+    /// All tokens that an auth method has issued; none for any other entry.
+    pub(crate) fn tokens_of(&self, id: &AclId) -> Vec<Arc<Token>> {
         if !matches!(id, AclId::AuthMethod(_)) {
             return Vec::new();
         }
@@ -84,7 +103,7 @@ impl Acl {
             AclId::Token(accessor) => self.tokens.get(accessor),
             _ => None,
         });
-        tokens.filter(|token| !token.is_local).cloned().collect()
+        tokens.cloned().collect()
     }
 
     /// What entries refer to, although it doesn't exist. Only records from outside can leave such references.
@@ -189,7 +208,7 @@ fn folded(id: &AclId) -> AclId {
 }
 
 /// What an entry refers to.
-fn references(entry: &AclEntry) -> impl Iterator<Item = AclId> + use<'_> {
+pub(crate) fn references(entry: &AclEntry) -> impl Iterator<Item = AclId> + use<'_> {
     let method = match entry {
         AclEntry::Token(token) => Some(&token.auth_method).filter(|name| !name.is_empty()),
         AclEntry::BindingRule(rule) => Some(&rule.auth_method),

@@ -9,6 +9,7 @@ mod addresses;
 mod catalog;
 mod config;
 mod coordinates;
+mod deleted_tokens;
 mod documents;
 mod federation;
 mod keys;
@@ -20,7 +21,7 @@ mod spans;
 mod table;
 mod virtual_ips;
 
-pub(crate) use acl::Acl;
+pub(crate) use acl::{Acl, references};
 pub(crate) use addresses::Addresses;
 pub(crate) use catalog::Catalog;
 pub(crate) use config::Config;

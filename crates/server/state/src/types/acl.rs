@@ -58,6 +58,11 @@ pub struct Token {
 }
 
 impl Token {
+    /// What people know it by: its name, or else its description.
+    pub fn label(&self) -> &str {
+        if self.name.is_empty() { &self.description } else { &self.name }
+    }
+
     /// Whether it has expired at this time, in milliseconds since the Unix epoch.
     pub fn has_expired(&self, now_ms: u64) -> bool {
         self.expires_ms().is_some_and(|expires_ms| expires_ms <= now_ms)

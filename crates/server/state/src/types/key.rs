@@ -113,6 +113,13 @@ pub struct KeyEntry {
     pub stamp: Stamp,
 }
 
+/// The flags by which Consul's clients, and `quorate lock`, recognize the key of a lock.
+pub const LOCK_FLAGS: u64 = 0x2ddc_cbc0_58a5_0c18;
+/// The flags of the keys of a semaphore: one for each contender, and the one that lists the holders.
+pub const SEMAPHORE_FLAGS: u64 = 0xe0f6_9a2b_aa41_4de0;
+/// The name of the latter in the semaphore's folder.
+pub const SEMAPHORE_KEY: &str = ".lock";
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -43,7 +43,15 @@ pub struct Session {
     pub stamp: Stamp,
 }
 
+/// The longest lock delay, whatever a session or an archive asks for: one minute, as in Consul.
+pub(crate) const LOCK_DELAY_MS_MAX: u64 = 60_000;
+
 impl Session {
+    /// How long a key can't be locked after this session has lost it.
+    pub(crate) fn lock_delay_ms(&self) -> u64 {
+        self.lock_delay_ns.max(0).unsigned_abs().div_ceil(1_000_000).min(LOCK_DELAY_MS_MAX)
+    }
+
     /// A session with no node yet, and no checks, time-to-live or lock delay. It releases its keys when it ends.
     pub fn new(id: SessionId) -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! A model that keeps every version of every key judges reads of the past, and undo.
+//! A model that keeps every version of every key judges reads of the past, undo, and rollbacks.
 //!
 //! The history is as small as it can be, and some values are large, so that it has to drop much. A twin applies the same
 //! commands, but is rebuilt from its records now and then, as after a crash.
@@ -10,8 +10,9 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use quorate_state::history::{self, Conflict, Log, Moment, Past, PastError, SettingsChange, Undo};
 use quorate_state::{
-    Changes, Command, ConfigChange, ConfigEdit, ConfigEntry, Index, Key, KeyEntry, KeyOperation, KeyValue, KeyVerb,
-    Operation, Record, Response, RestoreStep, SessionReference, State, Topic, TxnOperation, upgrade,
+    AclEntry, AclId, AclOperation, Changes, Command, ConfigChange, ConfigEdit, ConfigEntry, FORMAT_NEWEST, Index, Key,
+    KeyEntry, KeyOperation, KeyValue, KeyVerb, Operation, Record, Replacement, Response, RestoreSource, RestoreStep,
+    SessionReference, State, Token, TokenRecord, Topic, TxnOperation, upgrade,
 };
 use uuid::Uuid;
 
@@ -30,13 +31,22 @@ enum Step {
     Hammer(&'static str, usize),
     /// Takes back the change that is this many before the last one.
     Undo(usize, &'static str),
+    /// Puts a prefix back to before that change.
+    Revert(usize, &'static str),
+    /// Fills the store beyond what the history can hold, deletes it, and writes this many large values elsewhere.
+    DeleteMuch(usize),
     Crash,
     Save,
     Restore,
+    RollBack,
 }
 
 fn on_key(key: &str, verb: KeyVerb) -> KeyOperation {
     KeyOperation { key: key.into(), verb }
+}
+
+fn content(keys: &Keys, key: &Key) -> Option<(Box<[u8]>, u64)> {
+    keys.get(key).map(|entry| (entry.value.clone(), entry.flags))
 }
 
 fn configure(change: SettingsChange) -> Operation {
@@ -70,6 +80,7 @@ fn plain_step(sizes: &'static [usize]) -> impl Strategy<Value = Step> {
         1 => (1..3u128).prop_map(|number| Step::Apply(Operation::SessionDestroy(session(number)))),
         1 => Just(Step::Apply(Operation::Reap(Index::MAX))),
         8 => (0..6usize, select(&PREFIXES[..2])).prop_map(|(back, prefix)| Step::Undo(back, prefix)),
+        3 => (0..12usize, select(&PREFIXES[..])).prop_map(|(back, prefix)| Step::Revert(back, prefix)),
         3 => Just(Step::Crash),
     ]
 }
@@ -92,6 +103,8 @@ fn harsh_step() -> impl Strategy<Value = Step> {
         1 => select(&PREFIXES[1..]).prop_map(purge),
         1 => Just(Step::Save),
         1 => Just(Step::Restore),
+        1 => Just(Step::RollBack),
+        1 => (0..8usize).prop_map(Step::DeleteMuch),
     ]
 }
 
@@ -103,6 +116,8 @@ struct World {
     /// The index and the time of each change to keys, with all keys after it.
     versions: Vec<(Index, u64, Keys)>,
     saved: Vec<Record>,
+    /// The keys before the last restore or rollback.
+    replaced: Option<Keys>,
     /// Whether the history must have everything.
     is_lossless: bool,
 }
@@ -110,10 +125,18 @@ struct World {
 impl World {
     fn new(is_lossless: bool) -> Self {
         let (state, twin) = Default::default();
-        let mut world =
-            Self { state, twin, log_index: 1, now_ms: 0, versions: Vec::new(), saved: Vec::new(), is_lossless };
+        let mut world = Self {
+            state,
+            twin,
+            log_index: 1,
+            now_ms: 0,
+            versions: Vec::new(),
+            saved: Vec::new(),
+            replaced: None,
+            is_lossless,
+        };
         prologue().into_iter().for_each(|command| drop(world.apply(command.operation)));
-        world.apply(Operation::ActivateFormat(upgrade::HISTORY));
+        world.apply(Operation::ActivateFormat(FORMAT_NEWEST));
         world.versions = vec![(world.state.index(), world.now_ms, world.keys())];
         let small =
             SettingsChange { keeps_values: Some(true), bytes_max: Some(BYTES_MAX), ..SettingsChange::default() };
@@ -164,9 +187,66 @@ impl World {
             Step::Restore => {
                 let id = Uuid::from_u128(self.log_index.into());
                 let add = RestoreStep::Add { id, number: 0, records: self.saved.clone() };
-                for step in [RestoreStep::Begin(id), add, RestoreStep::Commit { id, steps: 1 }] {
+                for step in [RestoreStep::Begin(id), add] {
                     assert_eq!(self.apply(Operation::Restore(step)), Response::Done);
                 }
+                self.replace(RestoreSource::Staged { id, steps: 1, is_own: true });
+            }
+            Step::RollBack => {
+                let Some(before) = self.replaced.take() else { return };
+                self.replace(RestoreSource::Kept(self.state.restored()));
+                assert!(KEYS.map(Key::from).iter().all(|key| content(&self.keys(), key) == content(&before, key)));
+            }
+            Step::Revert(back, prefix) => self.revert(back, prefix),
+            Step::DeleteMuch(writes) => self.delete_much(writes),
+        }
+    }
+
+    fn replace(&mut self, source: RestoreSource) {
+        self.replaced = Some(self.keys());
+        let replacement = Replacement { source, revives_tokens: false, access_policies: Vec::new() };
+        assert_eq!(self.apply(Operation::Restore(RestoreStep::Replace(replacement))), Response::Done);
+    }
+
+    /// However much was deleted, and whatever follows, it can be undone unless the settings say otherwise.
+    fn delete_much(&mut self, writes: usize) {
+        let folder = ["a/1", "a/2", "a/3"];
+        folder.iter().for_each(|key| set(self, key, 300_000));
+        let before = self.keys();
+        self.apply(Operation::Key(on_key("a/", KeyVerb::DeleteTree)));
+        let undo = Undo { index: self.state.index(), prefix: "a/1".into() };
+        (0..writes).for_each(|number| set(self, KEYS[4 + number % 5], 150_000));
+        let settings = self.state.history().unwrap().settings();
+        if settings.keeps_values && settings.excluded.is_empty() && before[&undo.prefix].session.is_none() {
+            let key = undo.prefix.clone();
+            assert_eq!(self.apply(Operation::History(history::Operation::TakeBack(undo, 1).into())), Response::Done);
+            assert!(content(&self.keys(), &key) == content(&before, &key));
+        }
+    }
+
+    fn revert(&mut self, back: usize, prefix: &str) {
+        let Some((index, _, then)) = self.versions.iter().rev().nth(back).cloned() else { return };
+        let undo = Undo { index, prefix: prefix.into() };
+        let Ok(plan) = self.state.plan_revert(self.state.history().unwrap(), &undo) else {
+            return assert!(!self.is_lossless);
+        };
+        let old = self.keys();
+        let operation = history::Operation::Revert(undo, plan.possible().count());
+        assert_eq!(self.apply(Operation::History(operation.into())), Response::Done);
+        let new = self.keys();
+        for name in KEYS {
+            let key = Key::from(name);
+            let is_left = |step: &&history::UndoStep| match step.conflict {
+                Some(Conflict::Gap) => name.as_bytes().starts_with(step.key.as_bytes()),
+                conflict => conflict.is_some() && step.key == key,
+            };
+            let left = plan.steps.iter().find(is_left).and_then(|step| step.conflict);
+            assert!(!self.is_lossless || !matches!(left, Some(Conflict::Gap | Conflict::NoOldValue)));
+            let is_back = content(&new, &key) == content(&then, &key);
+            let is_untouched = new.get(&key) == old.get(&key);
+            match name.starts_with(prefix) {
+                true => assert!(is_back || left.is_some() && is_untouched, "{name} is wrong, and nothing says so"),
+                false => assert!(is_untouched, "{name} is not part of it"),
             }
         }
     }
@@ -178,17 +258,28 @@ impl World {
         let undo = Undo { index: *index, prefix: prefix.into() };
         let all = KEYS.iter().chain(&["a/b"]).filter(|key| key.starts_with(prefix)).map(|key| Key::from(*key));
         let changed = Vec::from_iter(all.filter(|key| before.get(key) != after.get(key)));
-        let may_be_undone = |key: &Key| {
-            since.iter().all(|(.., keys)| keys.get(key) == after.get(key))
-                && after.get(key).is_none_or(|it| it.session.is_none())
-        };
+        let now = self.keys();
+        let may_be_undone =
+            |key: &Key| content(&now, key) == content(after, key) && now.get(key).is_none_or(|it| it.session.is_none());
         let Ok(plan) = self.state.plan_undo(self.state.history().unwrap(), &undo) else {
             return assert!(!self.is_lossless || changed.is_empty());
         };
         assert!(plan.steps.iter().all(|step| changed.contains(&step.key)));
-        assert!(plan.steps.len() + plan.missing >= changed.len(), "a key is left out silently");
+        let is_back = |key: &&Key| content(&now, key) == content(&before, key);
+        let has_step = |key: &&Key| plan.steps.iter().any(|step| step.key == **key);
+        let left_out = changed.iter().filter(|key| !is_back(key) && !has_step(key)).count();
+        assert!(left_out <= plan.missing, "a key is left out silently");
         for step in &plan.steps {
-            let is_without_value = !self.is_lossless && step.conflict == Some(Conflict::NoOldValue);
+            // Without old values, a key that was written since can't be recognized.
+            let was_written = now.get(&step.key) != after.get(&step.key);
+            let is_without_value = !self.is_lossless
+                && (step.conflict == Some(Conflict::NoOldValue)
+                    || step.conflict == Some(Conflict::Changed) && was_written);
+            if step.conflict == Some(Conflict::OnlyCopy) {
+                let stays_deleted = |key: &Key| before.contains_key(key) && !after.contains_key(key);
+                assert!(!self.is_lossless || KEYS.map(Key::from).iter().any(stays_deleted));
+                continue;
+            }
             if step.conflict == Some(Conflict::Ephemeral) {
                 assert!(before[&step.key].session.is_some() && !after.contains_key(&step.key));
                 continue;
@@ -204,7 +295,7 @@ impl World {
 
         let (old, old_index) = (self.keys(), self.state.index());
         let possible = Vec::from_iter(plan.possible().map(|step| step.key.clone()));
-        let operation = |keys| Operation::History(history::Operation::Undo(undo.clone(), keys).into());
+        let operation = |keys| Operation::History(history::Operation::TakeBack(undo.clone(), keys).into());
         assert!(matches!(self.apply(operation(possible.len() + 1)), Response::Refused(_)));
         assert!(self.keys() == old);
         assert_eq!(self.apply(operation(possible.len())), Response::Done);
@@ -214,8 +305,7 @@ impl World {
                 assert!(new.get(&key) == old.get(&key), "{key:?} is not part of the undo");
                 continue;
             }
-            let content = |keys: &Keys| keys.get(&key).map(|entry| (entry.value.clone(), entry.flags));
-            assert!(content(&new) == content(&before), "{key:?} is not as it was");
+            assert!(content(&new, &key) == content(&before, &key), "{key:?} is not as it was");
             if let Some(entry) = new.get(&key).filter(|entry| Some(*entry) != old.get(&key)) {
                 let lock_index =
                     [&old, &before].iter().filter_map(|keys| keys.get(&key)).map(|it| it.lock_index).max().unwrap();
@@ -308,14 +398,84 @@ fn a_busy_key_does_not_push_out_the_others() {
 }
 
 #[test]
-fn a_deletion_that_is_too_large_says_so_and_pushes_out_nothing() {
+fn only_the_last_deletion_that_is_too_large_is_kept_and_it_pushes_out_nothing() {
     let mut world = World::new(false);
     set(&mut world, "d", 10);
     let earlier = world.state.index();
-    ["c/1", "c/2"].iter().for_each(|key| set(&mut world, key, 400_000));
-    world.apply(Operation::Key(on_key("c", KeyVerb::DeleteTree)));
-    assert_eq!(plan_last(&world, world.state.index()), Err(history::UndoError::TooLarge("c/".into(), 2)));
-    assert_eq!(plan_last(&world, earlier), Ok(1));
+    let [first, last] = [["b/1", "b/2"], ["c/1", "c/2"]].map(|keys| {
+        keys.iter().for_each(|key| set(&mut world, key, 400_000));
+        world.apply(Operation::Key(on_key(&keys[0][..1], KeyVerb::DeleteTree)));
+        world.state.index()
+    });
+    assert_eq!(plan_last(&world, first), Err(history::UndoError::TooLarge("b/".into(), 2)));
+    assert_eq!([plan_last(&world, last), plan_last(&world, earlier)], [Ok(2), Ok(1)]);
+    world.apply(Operation::History(history::Operation::FitDisk(Some(300_000)).into()));
+    assert_eq!(world.state.history().unwrap().large_bytes(), 0);
+}
+
+#[test]
+fn undoing_most_of_a_deletion_does_not_push_out_the_rest() {
+    let mut world = World::new(false);
+    let write = |number: usize| {
+        let value = KeyValue { value: Box::default(), flags: 0 };
+        TxnOperation::Key(on_key(&format!("b/{}/{number}", number % 10 / 9), KeyVerb::Set(value)))
+    };
+    world.apply(Operation::Txn((0..2_600).map(write).collect()));
+    world.apply(Operation::Key(on_key("b/", KeyVerb::DeleteTree)));
+    let index = world.state.index();
+    let undo = history::Operation::TakeBack(Undo { index, prefix: "b/0/".into() }, 2_340);
+    assert_eq!(world.apply(Operation::History(undo.into())), Response::Done);
+    assert!(world.state.history().unwrap().horizon(Log::Keys).index >= index);
+    assert_eq!(plan_last(&world, index), Ok(260));
+}
+
+#[test]
+fn an_undo_in_an_old_log_leaves_out_what_was_written_since() {
+    let mut world = World::new(false);
+    let [_, bad, worse] = [1, 2, 3].map(|bytes| {
+        set(&mut world, "d", bytes);
+        world.state.index()
+    });
+    let mut undo = |index, keys| {
+        world.apply(Operation::History(history::Operation::Undo(Undo { index, prefix: Key::EMPTY }, keys).into()))
+    };
+    assert_eq!([undo(worse, 1), undo(bad, 0)], [Response::Done, Response::Done]);
+    assert_eq!(world.state.key(b"d").unwrap().value.len(), 2);
+}
+
+#[test]
+fn a_deleted_tokens_secret_is_in_no_history_and_goes_with_its_old_value() {
+    let forget = configure(SettingsChange { keeps_values: Some(false), ..SettingsChange::default() });
+    let week_ms = history::Settings::default().age_max_ms;
+    for (operation, pause_ms) in [(forget, 0), (Operation::History(history::Operation::Expire.into()), week_ms + 1_000)]
+    {
+        let mut world = World::new(false);
+        let token = Token { accessor: Uuid::from_u128(7), secret: "sesame".into(), ..Token::default() };
+        world.apply(Operation::Acl(AclOperation::Create(token.clone().into())));
+        world.apply(Operation::Acl(AclOperation::Delete(AclId::Token(token.accessor))));
+        let old = world.state.history().unwrap().newest(Log::Acl).unwrap().what.event();
+        let Some(history::Event::Acl { before, .. }) = old else { panic!("{old:?}") };
+        assert!(matches!(&before.entry, Some(AclEntry::Token(old)) if old.secret.exposed.is_empty()));
+        let has_secret =
+            |world: &World| world.state.records().any(|it| matches!(it, Record::Tokens(TokenRecord::Secret(..))));
+        assert!(has_secret(&world));
+        world.now_ms += pause_ms;
+        world.apply(operation);
+        assert!(!has_secret(&world));
+    }
+}
+
+#[test]
+fn the_state_before_a_restore_goes_after_a_week() {
+    let mut world = World::new(false);
+    world.take(Step::Restore);
+    world.now_ms += 7 * 24 * 3_600_000 - 2_000;
+    world.apply(Operation::AdvanceIndex);
+    assert_eq!(world.state.kept_states().len(), 1);
+    world.now_ms += 3_000;
+    assert!(world.state.has_expired(world.now_ms));
+    world.apply(Operation::AdvanceIndex);
+    assert_eq!(world.state.kept_states().len(), 0);
 }
 
 #[test]

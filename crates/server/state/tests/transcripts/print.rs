@@ -150,6 +150,8 @@ pub(crate) fn record(record: &Record) -> String {
         Record::Ca(ca) => format!("authority revision {}\n", ca.revision),
         Record::Document(name, content) => format!("document {} = {}\n", show(name.as_bytes()), show(content)),
         Record::DocumentsChanged(index) => format!("documents changed @{index}\n"),
+        Record::Kept(replaced) => format!("kept @{}\n", replaced.index),
+        Record::Tokens(record) => format!("{record:?}\n"),
         Record::Staged(inner) => format!("staged {}", self::record(inner)),
     }
 }

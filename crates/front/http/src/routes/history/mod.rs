@@ -10,7 +10,8 @@ use quorate_base::duration::GoDuration;
 use quorate_mesh::Kind as ConfigKind;
 use quorate_protocol::calls;
 use quorate_protocol::history::{
-    AsOfQuery, HistoryError, HistoryReply, HistoryRequest, Kind, Target, TimelineQuery, UndoRequest, VersionsQuery,
+    AsOfQuery, HistoryError, HistoryReply, HistoryRequest, Kind, RevertRequest, Target, TimelineQuery, UndoRequest,
+    VersionsQuery,
 };
 use quorate_state::history::{Horizon, Moment, SettingsChange, Undo};
 use quorate_state::{Key, quote};
@@ -112,6 +113,19 @@ pub(super) async fn undo(call: Call) -> Result<Outcome, Refused> {
     answer(call, HistoryRequest::Undo(request)).await
 }
 
+pub(super) async fn revert(call: Call) -> Result<Outcome, Refused> {
+    let request = RevertRequest {
+        prefix: Key::from(&*call.rest()),
+        moment: moment(&call)?.ok_or_else(|| Refused::bad_request("Missing parameter at"))?,
+        allows_partial: call.parameters.has("partial"),
+        is_dry_run: call.parameters.has("dry-run"),
+    };
+    if request.is_dry_run {
+        return Ok(scan(call, HistoryRequest::Revert(request)));
+    }
+    answer(call, HistoryRequest::Revert(request)).await
+}
+
 pub(super) async fn purge(call: Call) -> Result<Outcome, Refused> {
     let prefix = Key::from(&*call.rest());
     answer(call, HistoryRequest::Purge(prefix)).await
@@ -177,7 +191,11 @@ fn scan(call: Call, request: HistoryRequest) -> Outcome {
 }
 
 async fn answer(call: Call, request: HistoryRequest) -> Result<Outcome, Refused> {
-    let must_change = matches!(request, HistoryRequest::Undo(UndoRequest { is_dry_run: false, .. }));
+    let must_change = matches!(
+        request,
+        HistoryRequest::Undo(UndoRequest { is_dry_run: false, .. })
+            | HistoryRequest::Revert(RevertRequest { is_dry_run: false, .. })
+    );
     let asked = calls::history(request.into(), call.options()?.consistency);
     let (outcome, freshness) = call.ask(asked).await?;
     let reply = outcome.map_err(refuse)?;
@@ -211,14 +229,14 @@ fn refuse(error: HistoryError) -> Refused {
         HistoryError::TooLarge(prefix, keys) => (
             StatusCode::GONE,
             format!(
-                "this change to {keys} keys was too large for the history; take them from a backup with quorate kv \
-                 export -snapshot=FILE {}",
+                "this change to {keys} keys was too large for the history, which keeps only the last such change, and \
+                 only if the disk has room; take them from a backup with quorate kv export -snapshot=FILE {}",
                 quote(prefix.as_bytes())
             ),
         ),
         HistoryError::NotFound(index) => (
             StatusCode::NOT_FOUND,
-            format!("the history has no change to these keys, or to a config entry, at index {index}"),
+            format!("the history has no change to these keys, to a config entry or to an ACL entry at index {index}"),
         ),
         HistoryError::Future(index) => (StatusCode::BAD_REQUEST, format!("the cluster has only reached index {index}")),
         HistoryError::Invalid(reason) => (StatusCode::BAD_REQUEST, reason),

@@ -6,8 +6,8 @@ use quorate_api::acl::Time;
 use quorate_api::{Bytes64, KvPair};
 use quorate_base::duration::GoDuration;
 use quorate_protocol::history::{
-    HistoryReply, HistoryStatus, Line, LoadSample, LogStatus, Step, Timeline, UndoReport, Version, VersionKind,
-    Versions,
+    Authors, HistoryReply, HistoryStatus, Line, LoadSample, LogStatus, Step, Timeline, UndoReport, Version,
+    VersionKind, Versions,
 };
 use quorate_state::history::{Action, Author, Gap, Horizon, Log, Past};
 use quorate_state::{CheckStatus, Key};
@@ -64,6 +64,8 @@ pub(in crate::routes) struct LineView {
     time: Time,
     /// Who asked for it: a token's accessor, `cluster` for the servers themselves, or empty while ACLs are off.
     author: String,
+    /// That token's name, or else its description. Empty unless it is the caller's own, or the caller has `acl:read`.
+    author_name: String,
     /// One of the words that the parameter `kind` takes.
     kind: &'static str,
     /// What happened, for people.
@@ -122,6 +124,8 @@ pub(in crate::routes) struct VersionView {
     time: Option<Time>,
     /// Who asked for it: a token's accessor, `cluster` for the servers themselves, or empty while ACLs are off.
     author: String,
+    /// That token's name, or else its description. Empty unless it is the caller's own, or the caller has `acl:read`.
+    author_name: String,
     /// `created`, `changed`, `deleted`, `locked` or `unlocked`. `written` if the history lacks the change, and
     /// `restored` for the restore of a snapshot. `too-large`, `purged` and `included` mark the end of a gap in the
     /// history.
@@ -152,13 +156,17 @@ pub(in crate::routes) struct PastView {
 pub(in crate::routes) struct UndoView {
     /// Whether the possible steps were taken.
     done: bool,
+    /// The index of the change. For a revert, that of the moment.
+    index: u64,
     /// When the change was made.
     time: Time,
     /// Who asked for it: a token's accessor, `cluster` for the servers themselves, or empty while ACLs are off.
     author: String,
-    /// The kind of its config entry; empty if it changed keys.
+    /// That token's name, or else its description. Empty unless it is the caller's own, or the caller has `acl:read`.
+    author_name: String,
+    /// The kind of its config entry, or `token`, `policy`, `role`, `binding-rule` or `auth-method`; empty if it changed keys.
     kind: String,
-    /// How many steps nothing is in the way of.
+    /// How many steps nothing is in the way of. A key that is already as it was has no step.
     possible: usize,
     /// How many steps have a conflict.
     conflicts: usize,
@@ -170,7 +178,7 @@ pub(in crate::routes) struct UndoView {
     steps: Vec<StepView>,
 }
 
-/// What an undo does to one key or config entry.
+/// What an undo does to one key or entry.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "UndoStep"))]
@@ -182,7 +190,9 @@ pub(in crate::routes) struct StepView {
     /// Whether a session held the key before the change. It doesn't get the lock back.
     was_locked: bool,
     /// What is in the way: `changed` since, `locked` now, `no-old-value`, `read-only` in this datacenter, `only-lock`
-    /// if that is all it lost, or `ephemeral` if it was to go with its session. Empty if nothing is.
+    /// if that is all it lost, `ephemeral` if it was to go with its session, `only-copy` if it may have a moved value that
+    /// doesn't go back, `gap` for a prefix that the history lacks, or `in-use` for a new policy or role that has links.
+    /// Empty if nothing is.
     conflict: &'static str,
 }
 
@@ -212,7 +222,7 @@ pub(in crate::routes) struct LogView {
     name: &'static str,
     /// Its size.
     bytes: u64,
-    /// Its share of the total.
+    /// Its share of the total, which is less on a small disk.
     max_bytes: u64,
     /// How far back it reaches.
     horizon: HorizonView,
@@ -279,24 +289,30 @@ fn author(author: Author) -> String {
     }
 }
 
+fn author_name(author: Author, names: &Authors) -> String {
+    let Author::Token(accessor) = author else { return String::new() };
+    names.get(&accessor).cloned().unwrap_or_default()
+}
+
 fn horizon(Horizon { index, time_ms }: Horizon) -> HorizonView {
     HorizonView { index, time: Time::from_ms(time_ms) }
 }
 
 fn timeline(found: Timeline) -> TimelineView {
     TimelineView {
-        events: found.lines.into_iter().map(line).collect(),
+        events: found.lines.into_iter().map(|it| line(it, &found.authors)).collect(),
         next: found.next,
         horizon: horizon(found.horizon),
         restored: found.restored.map(horizon),
     }
 }
 
-fn line(line: Line) -> LineView {
+fn line(line: Line, authors: &Authors) -> LineView {
     LineView {
         index: line.index,
         time: Time::from_ms(line.time_ms),
         author: author(line.author),
+        author_name: author_name(line.author, authors),
         kind: line.kind.word(),
         text: line.text,
         node: line.node,
@@ -315,7 +331,7 @@ fn line(line: Line) -> LineView {
 
 fn versions(found: Versions) -> VersionsView {
     VersionsView {
-        versions: found.versions.into_iter().map(version).collect(),
+        versions: found.versions.into_iter().map(|it| version(it, &found.authors)).collect(),
         more: found.has_more,
         thinned: found.is_thinned,
         excluded: found.is_excluded,
@@ -324,11 +340,12 @@ fn versions(found: Versions) -> VersionsView {
     }
 }
 
-fn version(version: Version) -> VersionView {
+fn version(version: Version, authors: &Authors) -> VersionView {
     VersionView {
         index: version.index,
         time: version.time_ms.map(Time::from_ms),
         author: author(version.author),
+        author_name: author_name(version.author, authors),
         action: match version.kind {
             VersionKind::Change(action) => action.word(),
             VersionKind::Written => "written",
@@ -372,8 +389,10 @@ fn undo(report: UndoReport) -> UndoView {
     };
     UndoView {
         done: report.is_done,
+        index: report.index,
         time: Time::from_ms(report.time_ms),
         author: author(report.author),
+        author_name: author_name(report.author, &report.authors),
         kind: report.kind,
         possible: report.possible,
         conflicts: report.conflicts,

@@ -152,7 +152,7 @@ export function edit(kind, old, grants) {
  * @returns {Action} */
 export const erase = (kind, object) => ({
   title: `Delete ${nounOf(kind)} ${nameOf(object)}`,
-  text: "Whoever relies on it loses that access at once. This can't be undone.",
+  text: "Whoever relies on it loses that access at once.",
   verb: "Delete",
   success: "Deleted",
   isDestructive: true,

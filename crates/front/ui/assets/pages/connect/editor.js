@@ -53,7 +53,7 @@ export const create = (Kind) => ({
  * @returns {Action} */
 export const erase = (entry) => ({
   title: `Delete ${entry.Kind} ${nameOf(entry)}`,
-  text: entry.Kind === INTENTIONS ? "This deletes every intention with this destination." : "This can't be undone.",
+  text: entry.Kind === INTENTIONS ? "This deletes every intention with this destination." : "The timeline can undo this if the history keeps old values.",
   verb: "Delete",
   success: "Entry deleted",
   isDestructive: true,

@@ -7,7 +7,7 @@ import { count } from "../../lib/format.js";
 import { fitsInPath, go, linkToFolder, linkToKey } from "../../lib/router.js";
 import { html } from "../../lib/view.js";
 import { Notice, Output } from "../../parts/layout.js";
-import { alone, batched, readKeys, readTree, remove, unchanged, write } from "./requests.js";
+import { alone, batched, onFolder, readKeys, readTree, remove, unchanged, write } from "./requests.js";
 
 const LISTED_MAX = 200;
 const FLAGS_LIMIT = 2n ** 64n;
@@ -57,9 +57,11 @@ export function planWrite(key, bytes, flags, index) {
 
 /** The plan for many keys.
  * @param {{line: string, operations: import("./requests.js").Operation[]}[]} changes
+ * @param {Call} [whole] Does it all in one step, if one transaction can't.
  * @returns {Plan} */
-function planMany(changes) {
-  const calls = batched(changes.map((change) => change.operations));
+function planMany(changes, whole) {
+  const batches = batched(changes.map((change) => change.operations));
+  const calls = whole && batches.length > 1 ? [whole] : batches;
   const lines = changes.slice(0, LISTED_MAX).map((change) => change.line);
   const preview = html`
     <strong>${count(changes.length, "key")}</strong>
@@ -105,7 +107,8 @@ export const transfer = (verb, { name, entry }) => ({
     const target = to + (to.endsWith("/") ? (entry ? baseName(name) : "") : entry ? "" : "/");
     if (!to || to === name || target === name) return undefined;
     if (to.startsWith("/")) throw new Error("A key must not begin with a slash.");
-    const changes = (await entriesOf({ name, entry })).map((source) => {
+    const sources = await entriesOf({ name, entry });
+    const changes = sources.map((source) => {
       if (verb === "Move" && source.Session) throw new Error(`"${source.Key}" is locked, and a lock can't be moved.`);
       const key = target + source.Key.slice(name.length);
       const copy = write(key, source, 0);
@@ -117,7 +120,8 @@ export const transfer = (verb, { name, entry }) => ({
     });
     const [taken] = (await readKeys(changes.map((change) => change.key))).keys();
     if (taken) throw new Error(`"${taken}" already exists.`);
-    return { ...planMany(changes), after: () => go(entry ? linkToKey(target) : linkToFolder(target)) };
+    const whole = verb === "Move" && !entry ? onFolder("move", name, sources, { to: target }) : undefined;
+    return { ...planMany(changes, whole), after: () => go(entry ? linkToKey(target) : linkToFolder(target)) };
   },
 });
 
@@ -132,7 +136,8 @@ export const erase = (selection) => ({
   async plan() {
     const entries = await entriesOf(selection);
     const changes = entries.map((it) => ({ line: it.Key + (it.Session ? " (locked)" : ""), operations: [remove(it)] }));
-    return { ...planMany(changes), after: () => go(linkToFolder(parentOf(selection.name))) };
+    const whole = selection.entry ? undefined : onFolder("delete", selection.name, entries);
+    return { ...planMany(changes, whole), after: () => go(linkToFolder(parentOf(selection.name))) };
   },
 });
 

@@ -44,6 +44,16 @@ export function alone(operation) {
     : call("DELETE", `kv/${Key}`, { cas });
 }
 
+/** Moves or deletes a whole folder in one step. Fails if a key there is newer than all of `entries`.
+ * @param {"move" | "delete"} verb
+ * @param {string} prefix
+ * @param {Entry[]} entries
+ * @param {{to?: string}} [more] */
+export function onFolder(verb, prefix, entries, more = {}) {
+  const seen = entries.reduce((newest, entry) => Math.max(newest, entry.ModifyIndex), 0);
+  return call("PUT", `folder/${verb}`, { prefix, ...more, seen });
+}
+
 /** As few requests as possible. A group stays in one transaction unless it is too large for any.
  * @param {Operation[][]} groups */
 export function batched(groups) {

@@ -12,7 +12,7 @@ use crate::flags::{AgentFlags, HttpFlags};
 const ID_LENGTH: usize = 36;
 
 /// The token of requests that have none.
-pub(in crate::command) const ANONYMOUS_ACCESSOR: &str = "00000000-0000-0000-0000-000000000002";
+const ANONYMOUS_ACCESSOR: &str = "00000000-0000-0000-0000-000000000002";
 
 /// A kind of entry that has ids.
 pub(super) struct Kind {

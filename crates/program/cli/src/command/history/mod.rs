@@ -12,7 +12,7 @@ use serde::Deserialize;
 pub(super) use self::past::read_past;
 pub(super) use self::settings::operate;
 pub(super) use self::timeline::timeline;
-pub(super) use self::undo::{undo_config, undo_intentions, undo_keys};
+pub(super) use self::undo::{revert_keys, undo_acl, undo_config, undo_intentions, undo_keys};
 pub(super) use self::versions::{of_config, of_intentions, of_key, print_past_entry};
 
 /// How far back the history reaches.
@@ -30,16 +30,17 @@ impl std::fmt::Display for Horizon {
 }
 
 /// A time in whole seconds, as the flags take it.
-fn seconds(time: Time) -> String {
+pub(super) fn seconds(time: Time) -> String {
     Time::from_ns(time.ns().unwrap_or(0) / 1_000_000_000 * 1_000_000_000).to_string()
 }
 
 /// Who made a change, to follow what they did.
-fn by(author: &str) -> String {
+fn by(author: &str, name: &str) -> String {
     match author {
         "" => String::new(),
         "cluster" => " by the servers".to_owned(),
-        accessor => format!(" by token {accessor}"),
+        accessor if name.is_empty() => format!(" by token {accessor}"),
+        accessor => format!(" by {name:?} (token {accessor})"),
     }
 }
 

@@ -26,6 +26,8 @@ struct Event {
     index: u64,
     time: Time,
     author: String,
+    #[serde(default)]
+    author_name: String,
     text: String,
     output: String,
     count: usize,
@@ -72,6 +74,11 @@ fn row(event: &Event) -> Vec<String> {
         text += ": ";
         text.extend(output.trim().chars().take(OUTPUT_CHARACTERS_MAX));
     }
-    let author = if event.author.is_empty() { "-" } else { &event.author };
-    vec![seconds(event.time), event.index.to_string(), author.to_owned(), text]
+    let author = match (&*event.author, &*event.author_name) {
+        ("", _) => "-".to_owned(),
+        (author, "") => author.to_owned(),
+        // Names need not be unique, and the commands about tokens take the start of an accessor.
+        (accessor, name) => format!("{name:?} ({})", accessor.split('-').next().unwrap_or(accessor)),
+    };
+    vec![seconds(event.time), event.index.to_string(), author, text]
 }

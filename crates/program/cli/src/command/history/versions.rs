@@ -40,6 +40,8 @@ struct Version {
     index: u64,
     time: Option<Time>,
     author: String,
+    #[serde(default)]
+    author_name: String,
     action: String,
     value: Option<Bytes64<'static>>,
     flags: u64,
@@ -150,7 +152,7 @@ impl Version {
             action => action,
         };
         let time = self.time.map(|time| format!("{}  ", seconds(time))).unwrap_or_default();
-        format!("{}  {time}{what}{}", self.index, by(&self.author))
+        format!("{}  {time}{what}{}", self.index, by(&self.author, &self.author_name))
     }
 
     /// The lines that differ from the version before.

@@ -1,13 +1,11 @@
 //! Acquires a lock or a slot of a semaphore, and releases it.
 
 use quorate_api::client::{Delete, PutCondition, Write};
+use quorate_state::LOCK_FLAGS;
 
 use super::holding::{DELAYED_RETRY, Holding, HoldingError};
 use super::lease::Lease;
 use super::semaphore;
-
-/// The flags by which all clients recognize the key of a lock.
-const LOCK_FLAGS: u64 = 0x2ddc_cbc0_58a5_0c18;
 
 impl Holding<'_> {
     /// Waits until the lock or slot is acquired.

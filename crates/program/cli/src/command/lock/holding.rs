@@ -19,7 +19,7 @@ pub(crate) struct Holding<'a> {
     /// How many sessions can hold it at the same time.
     pub(super) limit: i64,
     /// Locked while a write is under way that may acquire it.
-    writing: Mutex<()>,
+    pub(super) writing: Mutex<()>,
 }
 
 /// Why it can't be acquired or released.

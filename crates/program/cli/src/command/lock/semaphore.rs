@@ -1,20 +1,18 @@
 //! A semaphore. The holders of its slots are listed in one key, which is changed only by check-and-set.
 //!
-//! A holder whose session has ended keeps its slot for the lock delay, which the servers put on its own key.
+//! A holder whose session has ended keeps its slot for the lock delay, which the servers put on its own key. If the
+//! list is deleted, they put one on that.
 
 use std::collections::BTreeMap;
 
-use quorate_api::KvPair;
 use quorate_api::client::{Consistency, Delete, Error, PutCondition, Query, Write};
-use quorate_state::parse_id;
+use quorate_api::{Bytes64, KvPair, TxnKv, TxnOperation};
+use quorate_state::{SEMAPHORE_FLAGS, parse_id};
 use serde::{Deserialize, Serialize};
 
 use super::holding::{DELAYED_RETRY, Holding, HoldingError};
 
-/// The flags by which all clients recognize the keys of a semaphore.
-const SEMAPHORE_FLAGS: u64 = 0xe0f6_9a2b_aa41_4de0;
-
-/// The content of that key.
+/// The content of the key that lists the holders.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Slots {
@@ -54,6 +52,33 @@ pub(super) async fn acquire(holding: &Holding<'_>) -> Result<(), HoldingError> {
         }
         index = 0;
     }
+}
+
+/// Creates the list of holders, and returns whether that worked. Only a lock verb waits for a lock delay, so this locks
+/// the key for a moment.
+async fn create_list(holding: &Holding<'_>, value: Vec<u8>) -> Result<bool, Error> {
+    let step = |verb: &str| TxnKv { verb: verb.to_owned(), key: holding.key.clone(), ..TxnKv::default() };
+    let value = Some(Bytes64(value.into()));
+    let write = |verb| TxnKv {
+        value: value.clone(),
+        flags: SEMAPHORE_FLAGS,
+        session: holding.session.to_owned(),
+        ..step(verb)
+    };
+    let steps = [step("check-not-exists"), write("lock"), write("unlock")];
+    let steps = steps.map(|kv| TxnOperation { kv: Some(kv), ..TxnOperation::default() });
+    let answer = {
+        let _writing = holding.writing.lock().await;
+        holding.client.txn(&steps, &Query::default()).await?
+    };
+    let Some(error) = answer.errors.into_iter().flatten().next() else { return Ok(true) };
+    match error.op_index {
+        // Somebody else was faster.
+        0 => {}
+        _ if error.what.contains("lock delay") => tokio::time::sleep(DELAYED_RETRY).await,
+        _ => return Err(Error::Answer { url: "/v1/txn".to_owned(), problem: error.what.into_owned() }),
+    }
+    Ok(false)
 }
 
 /// Frees the slots of holders whose sessions have ended, and whose lock delays are over. Returns whether one is not.
@@ -99,6 +124,9 @@ fn current(holding: &Holding<'_>, pairs: &[KvPair<'_>]) -> Result<(Slots, u64), 
 async fn put(holding: &Holding<'_>, slots: &Slots, modify_index: u64) -> Result<bool, Error> {
     // This can't fail: the keys of the map are strings.
     let value = serde_json::to_vec(slots).unwrap_or_default();
+    if modify_index == 0 {
+        return create_list(holding, value).await;
+    }
     let write = Write { flags: SEMAPHORE_FLAGS, condition: PutCondition::Cas(modify_index) };
     holding.put(&holding.key, &value, &write).await
 }

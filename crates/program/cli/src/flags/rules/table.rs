@@ -179,6 +179,7 @@ pub(super) const RULES: &[(&[&str], &[Rule])] = &[
         &[Need(&["address", "id", "kind", "meta", "port", "socket", "tag", "tagged-address"], &["name"])],
     ),
     (&["snapshot inspect"], &[Need(&["kvdepth", "kvfilter"], &["kvdetails"])]),
+    (&["snapshot rollback"], &[Excludes("discard", &["before", "dry-run", "revive-tokens"])]),
     (&["tls ca create"], &[Need(&["additional-name-constraint"], &["name-constraint"])]),
     (&["validate"], &[MayBeEmpty(&["data-dir"])]),
 ];

@@ -1,15 +1,21 @@
-//! Adds the election to the history, and has old changes expire while nothing is written.
+//! Adds the election to the history, has old changes expire while nothing is written, and keeps the history small
+//! enough for the disk.
 
 use std::time::Duration;
 
-use quorate_state::Operation;
-use quorate_state::history::{self, Event};
-use tracing::warn;
+use quorate_state::history::{self, Event, LARGE_PER_DISK_LIMIT};
+use quorate_state::{FORMAT_OF_ROLLBACKS, Operation};
+use tracing::{info, warn};
 
 use super::{Leader, interval};
 
 /// How much longer than their age allows changes may stay in an idle cluster.
 const GRANULARITY: Duration = Duration::from_secs(30);
+
+/// The history's part of the disk. Two Raft snapshots have it while one replaces the other, beside the data and the log.
+const DISK_DIVISOR: u64 = 8;
+/// The least that the settings allow, too.
+const LIMIT_BYTES_MIN: u64 = 1 << 20;
 
 pub(super) async fn run(leader: Leader) {
     let elected = Event::Elected { server: leader.local.name().to_owned(), term: leader.term };
@@ -17,10 +23,29 @@ pub(super) async fn run(leader: Leader) {
     let mut round = interval(GRANULARITY);
     loop {
         round.tick().await;
+        fit_disk(&leader).await;
         let Ok(timestamp) = leader.server.timestamp() else { continue };
-        if leader.store.published().history().is_some_and(|history| history.has_expired(timestamp.now_ms)) {
+        if leader.store.published().has_expired(timestamp.now_ms) {
             propose(&leader, history::Operation::Expire).await;
         }
+    }
+}
+
+/// Old values must never fill the disk, or nobody could write. The leader's disk stands for all.
+async fn fit_disk(leader: &Leader) {
+    let Some(room) = leader.server.disk_room().await else { return };
+    let state = leader.store.snapshot();
+    let Some(history) = state.history().filter(|_| state.format() >= FORMAT_OF_ROLLBACKS) else { return };
+    // A power of two seldom changes.
+    let limit = 1 << (room / DISK_DIVISOR).max(LIMIT_BYTES_MIN).ilog2();
+    let wanted = history.settings().bytes_max.max(history.large_bytes().div_ceil(LARGE_PER_DISK_LIMIT));
+    let limit = (limit < wanted).then_some(limit);
+    if limit != history.disk_limit() {
+        match limit {
+            Some(bytes) => warn!(bytes, "the disk is small, so the history keeps less than it is set to"),
+            None => info!("the disk has room for the whole history again"),
+        }
+        propose(leader, history::Operation::FitDisk(limit)).await;
     }
 }
 

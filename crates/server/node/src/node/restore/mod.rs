@@ -8,6 +8,7 @@ mod upload;
 
 use std::net::IpAddr;
 
+use quorate_protocol::restore::RestoreOptions;
 use quorate_protocol::{Caller, Refusal, RestoreError};
 
 use self::staged::Staged;
@@ -40,6 +41,19 @@ impl Restore {
             Some(upstream) => Method::Upload(Upload::begin(upstream, datacenter, &caller)?),
             None => Method::Staged(Box::new(Staged::begin(node, datacenter, caller, client))),
         }))
+    }
+
+    /// Applies what the operator has chosen. Call this before the first piece. Servers of a different kind always do what
+    /// the other options allow, but have no dry run.
+    pub fn with_options(mut self, options: RestoreOptions) -> Result<Self, Refusal> {
+        match &mut self.0 {
+            Method::Staged(staged) => staged.options = options,
+            Method::Upload(_) if options.is_dry_run => {
+                return Err(Refusal::NeedsOwnServers("Consul's servers can't plan a restore".to_owned()));
+            }
+            Method::Upload(_) => {}
+        }
+        Ok(self)
     }
 
     /// Starts taking over the state of other servers.

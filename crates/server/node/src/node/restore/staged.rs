@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use quorate_protocol::archive::{ArchiveError, ArchiveReader, Next, RECORD_BYTES, RESTORE_BYTES_MAX};
+use quorate_protocol::archive::{ArchiveError, ArchiveReader, Meta, Next, RECORD_BYTES, RESTORE_BYTES_MAX};
+use quorate_protocol::restore::{RestoreOptions, RestorePlan, RestoreRequest, Source};
 use quorate_protocol::{Caller, Refusal, RestoreError, calls};
-use quorate_state::{AclEntry, Index, Operation, Record, Response, RestoreStep};
+use quorate_state::{AclEntry, Index, Operation, Record, Response, RestoreStep, quote};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -39,6 +40,7 @@ pub(super) struct Staged {
     /// Whether the state holds any part of it.
     is_begun: bool,
     import: Option<Box<dyn Import>>,
+    pub(super) options: RestoreOptions,
 }
 
 /// Adapts a restore of the state of other servers.
@@ -53,8 +55,10 @@ pub trait Import: Send + Sync {
 /// The result of a restore.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Restored {
-    /// The last index in the archive.
-    pub index: Index,
+    /// What the archive says about itself.
+    pub meta: Meta,
+    /// What has changed, or would; `None` if the servers are of a different kind, or have taken over from those.
+    pub plan: Option<RestorePlan>,
     /// How many entries of each kind Quorate skipped because it can't store them yet.
     pub left_out: BTreeMap<&'static str, u64>,
     /// How many entries were restored although they are [`unusable`].
@@ -121,7 +125,7 @@ impl Reading {
             match self.archive.next(&mut self.step)? {
                 Next::Meta(meta) => {
                     self.is_archive = true;
-                    self.restored.index = meta.index;
+                    self.restored.meta = meta;
                 }
                 Next::Entry { bytes, left_out, .. } => {
                     self.step_bytes += bytes + (self.step.len() - records) * RECORD_BYTES;
@@ -165,6 +169,7 @@ impl Staged {
             stepped: Instant::now(),
             is_begun: false,
             import: None,
+            options: RestoreOptions::default(),
         }
     }
 
@@ -189,11 +194,25 @@ impl Staged {
         self.reading.archive.end_input();
         self.read_on().await?;
         self.take_step().await?;
-        self.propose(RestoreStep::Commit { id: self.id, steps: self.steps }).await?;
-        self.is_begun = false;
-        self.handle.0.store.metrics.restores.increment();
-        self.handle.0.store.metrics.restore_time.record_duration(self.started.elapsed());
+        match self.import {
+            Some(_) => self.propose(RestoreStep::Commit { id: self.id, steps: self.steps }).await?,
+            None => self.reading.restored.plan = Some(self.replace().await?),
+        }
+        if !self.options.is_dry_run {
+            self.is_begun = false;
+            self.handle.0.store.metrics.restores.increment();
+            self.handle.0.store.metrics.restore_time.record_duration(self.started.elapsed());
+        }
         Ok(std::mem::take(&mut self.reading.restored))
+    }
+
+    /// Has the leader plan the last step, and take it unless this is a dry run.
+    async fn replace(&self) -> Result<RestorePlan, RestoreError> {
+        let meta = &self.reading.restored.meta;
+        let source = Source::Staged { id: self.id, steps: self.steps, cluster: meta.cluster.parse().ok() };
+        let call = calls::restore(RestoreRequest { source, options: self.options });
+        let plan = self.handle.call(call.by(self.caller.clone()).to(&self.datacenter)).await?;
+        if plan.is_done || self.options.is_dry_run { Ok(plan) } else { Err(RestoreError::Foreign(origin_of(meta))) }
     }
 
     /// Reads what has arrived, on another thread, because a few bytes may unpack to many.
@@ -222,7 +241,7 @@ impl Staged {
     /// Takes a step with the records so far, which may be none.
     async fn take_step(&mut self) -> Result<(), RestoreError> {
         if let Some(import) = &mut self.import {
-            import.amend(&mut self.reading.step, self.reading.restored.index);
+            import.amend(&mut self.reading.step, self.reading.restored.meta.index);
         }
         let records = std::mem::take(&mut self.reading.step);
         let bytes = std::mem::take(&mut self.reading.step_bytes);
@@ -261,6 +280,14 @@ impl Drop for Staged {
                 tracing::warn!(restore = %id, %error, "could not clean up a failed restore; the leader will do it");
             }
         });
+    }
+}
+
+fn origin_of(Meta { cluster, datacenter, .. }: &Meta) -> String {
+    match (cluster.parse::<Uuid>(), &**datacenter) {
+        (Err(_), _) => "the snapshot doesn't say which cluster it is from".to_owned(),
+        (Ok(id), "") => format!("the snapshot is from a different cluster, {id}"),
+        (Ok(id), _) => format!("the snapshot is from a different cluster, {id} in datacenter {}", quote(datacenter)),
     }
 }
 

@@ -46,7 +46,10 @@ fn events() -> Vec<(&'static str, Event)> {
             "history-config",
             Event::Config { kind: "mesh".into(), name: name(), action: Action::Changed, old: Some(entry.into()) },
         ),
-        ("history-acl", Event::Acl { id: AclId::Policy(ID), name: name(), action: Action::Created }),
+        (
+            "history-acl",
+            Event::Acl { id: AclId::Policy(ID), name: name(), before: AclBefore::default(), action: Action::Created },
+        ),
         ("history-node", Event::Node(node(), Action::Deleted)),
         ("history-instance", Event::Instance { node: node(), id: id(), service: service(), action: Action::Created }),
         (
@@ -159,7 +162,7 @@ fn timeline() -> Timeline {
         first_ms: 5,
         follows_gap: true,
     };
-    Timeline { lines: vec![line], next: Some(6), horizon: HORIZON, restored: None }
+    Timeline { lines: vec![line], next: Some(6), horizon: HORIZON, restored: None, authors: Authors::new() }
 }
 
 pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
@@ -183,6 +186,7 @@ pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
         is_thinned: false,
         is_excluded: true,
         shows_values: false,
+        authors: Authors::new(),
         horizon: HORIZON,
     };
     let past = Past {
@@ -214,6 +218,7 @@ pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
         missing: 2,
         changed_catalog: false,
         is_done: true,
+        ..UndoReport::default()
     };
     let outcomes = [
         ("history-timeline", Ok(HistoryReply::Timeline(timeline()))),

@@ -10,6 +10,7 @@ pub(crate) mod joining;
 pub(crate) mod joining_later;
 pub(crate) mod mesh;
 mod migration;
+pub(crate) mod rollbacks;
 pub(crate) mod token_names;
 pub(crate) mod values;
 

@@ -35,7 +35,7 @@ fn path_of(name: &str) -> PathBuf {
 fn requests_of(format: Format) -> Vec<(String, Request)> {
     match format {
         FORMAT_FIRST => requests(),
-        2 | 21 | 22 => Vec::new(),
+        2 | 21 => Vec::new(),
         _ => added::requests(format),
     }
 }
@@ -43,7 +43,7 @@ fn requests_of(format: Format) -> Vec<(String, Request)> {
 fn replies_of(format: Format) -> Vec<(String, Result<Reply, Refusal>)> {
     match format {
         FORMAT_FIRST => replies(),
-        2 | 22 => Vec::new(),
+        2 => Vec::new(),
         21 => refusals::added().into_iter().map(|(name, refusal)| (name.to_owned(), Err(refusal))).collect(),
         _ => added::replies(format).into_iter().map(|(name, reply)| (name.to_owned(), Ok(reply))).collect(),
     }

@@ -30,7 +30,8 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         findings: vec![finding],
     };
     let restored = Some(Horizon { index: 7, time_ms: 300 });
-    let timeline = Timeline { lines: Vec::new(), next: None, horizon: Horizon::default(), restored };
+    let timeline =
+        Timeline { lines: Vec::new(), next: None, horizon: Horizon::default(), restored, authors: [].into() };
     vec![
         ("timeline-with-restore", Reply::History(Ok(HistoryReply::Timeline(timeline)).into(), Freshness::LEADER)),
         ("overview-with-time", FederationReply::Overview(None, vec![link]).into()),

@@ -14,7 +14,7 @@ what is kept. These routes can't wait for a change.
 A time is written like `2027-01-04T03:00:00Z`, or as how long ago it was, like `15m`.";
 
 pub(super) fn topic() -> Topic {
-    let operations = [timeline(), key(), as_of(), config(), undo(), status(), configure(), purge()];
+    let operations = [timeline(), key(), as_of(), config(), undo(), revert(), status(), configure(), purge()];
     let operations = operations.map(|it| it.fails(501, "The upgrade that brings the history is not finalized."));
     let operations = operations.into_iter().chain([load()]).collect();
     Topic { name: "history", title: "History", introduction: INTRODUCTION, operations }
@@ -63,15 +63,26 @@ fn as_of() -> Operation {
 fn undo() -> Operation {
     put("/v1/history/undo/{index}", "undo_change", "Take a change back")
         .about(
-            "Takes back what one write, transaction or recursive delete did to keys, or one change to a config entry.",
+            "Takes back what one write, transaction or recursive delete did to keys, or one change to a config entry,
+            a token, a policy, a role or a binding rule.",
         )
         .needs("The permission to write everything that it is about.")
         .path("index", unsigned(), "The index of the change.")
         .answers(answer::<UndoView>(), "What was done, or would be.")
-        .fails(404, "No key and no config entry changed at this index.")
+        .fails(404, "No key, config entry or ACL entry changed at this index.")
         .answers_as(409, JSON, answer::<UndoView>(), "Something is in the way, and nothing was changed.")
         .fails(410, "The change is too old or was too large, or a snapshot was restored since.")
         .fails(400, "The old config entry is no longer valid beside the others.")
+}
+
+fn revert() -> Operation {
+    put("/v1/history/revert/{prefix}", "revert_keys", "Put keys back as they were")
+        .about("Takes back all changes to the keys with a prefix since a moment, in one write.")
+        .needs("`key:write` on everything under the prefix.")
+        .path("prefix", text(), "The prefix; empty for all keys.")
+        .answers(answer::<UndoView>(), "What was done, or would be.")
+        .answers_as(409, JSON, answer::<UndoView>(), "Something is in the way, or there is nothing to do.")
+        .fails(410, "The history doesn't reach back that far, or a snapshot was restored since.")
 }
 
 fn status() -> Operation {

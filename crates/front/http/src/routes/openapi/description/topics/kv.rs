@@ -17,7 +17,7 @@ row, and a part `.` or `..` must have its dots escaped as `%2E`. To change sever
 [transaction](transactions.md).";
 
 pub(super) fn topic() -> Topic {
-    let operations = vec![read(), write(), remove(), search(), locks()];
+    let operations = vec![read(), write(), remove(), move_folder(), delete_folder(), search(), locks()];
     Topic { name: "kv", title: "Keys", introduction: INTRODUCTION, operations }
 }
 
@@ -98,6 +98,21 @@ fn search() -> Operation {
         )
         .needs(SEARCHES)
         .answers(result, "The matches.")
+}
+
+fn move_folder() -> Operation {
+    put("/v1/folder/move", "move_folder", "Move all keys with a prefix")
+        .about("This is one write, however many keys there are. They keep their values and flags.")
+        .needs("`key:write` on everything under both prefixes.")
+        .answers_empty(200, "They are moved.")
+        .fails(409, "There are none, one has changed or is locked, or a new name is taken. Nothing was moved.")
+}
+
+fn delete_folder() -> Operation {
+    put("/v1/folder/delete", "delete_folder", "Delete all keys with a prefix, unless one has changed")
+        .needs("`key:write` on everything under the prefix.")
+        .answers_empty(200, "They are deleted.")
+        .fails(409, "There are none, or one has changed. Nothing was deleted.")
 }
 
 fn locks() -> Operation {

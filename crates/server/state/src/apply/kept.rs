@@ -1,0 +1,83 @@
+//! The states that restores have replaced, so that an operator can go back to them.
+//!
+//! They are part of the replicated state, so a rollback is one small command, and survives whatever the data does.
+
+use std::sync::Arc;
+
+use crate::{Replaced, State};
+
+/// How long a state is kept: a week. Like the next, it is part of the format.
+const AGE_MS_MAX: u64 = 7 * 24 * 3_600_000;
+/// Each takes as much memory and disk as it did in use. With two, a restore that is repeated by mistake doesn't push out
+/// the state from before the first.
+const STATES_MAX: usize = 2;
+
+/// A state that a restore or a rollback has replaced.
+#[derive(Clone, Debug, PartialEq)]
+pub struct KeptState {
+    pub replaced: Replaced,
+    /// Its data, without what belongs to the cluster. Its clock shows when it was replaced.
+    pub state: State,
+}
+
+impl KeptState {
+    pub(crate) fn has_expired(&self, now_ms: u64) -> bool {
+        now_ms.saturating_sub(self.state.clock_ms()) > AGE_MS_MAX
+    }
+}
+
+impl State {
+    /// The states that a rollback can go back to, oldest first.
+    pub fn kept_states(&self) -> &[Arc<KeptState>] {
+        &self.kept
+    }
+
+    /// Keeps the data of a state that this one replaces. If there is no room, an empty one goes, or else the newest.
+    pub(crate) fn keep(&mut self, replaced: Replaced, old: Self) {
+        let Self {
+            header,
+            keys,
+            catalog,
+            sessions,
+            coordinates,
+            autopilot,
+            queries,
+            mut acl,
+            documents,
+            config,
+            virtual_ips,
+            service_ca,
+            ca: _,
+            roster: _,
+            federated: _,
+            migration: _,
+            history: _,
+            marks: _,
+            journal: _,
+            timeline: _,
+            staging: _,
+            kept: _,
+        } = old;
+        Arc::make_mut(&mut acl).deleted = Default::default();
+        let state = Self {
+            header,
+            keys,
+            catalog,
+            sessions,
+            coordinates,
+            autopilot,
+            queries,
+            acl,
+            documents,
+            config,
+            virtual_ips,
+            service_ca,
+            ..Self::new()
+        };
+        if self.kept.len() >= STATES_MAX {
+            let position = self.kept.iter().position(|kept| !kept.state.has_data());
+            self.kept.remove(position.unwrap_or(self.kept.len() - 1));
+        }
+        self.kept.push(Arc::new(KeptState { replaced, state }));
+    }
+}
