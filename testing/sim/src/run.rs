@@ -192,6 +192,13 @@ impl Run {
         if !self.cluster.offloads_all_logs {
             writers.spawn(clients::interfere(self.router()));
         }
+        // Runs about the feed stay in their format, and restore snapshots all the time.
+        if !self.plan.is_about_feed {
+            for client in 0..2 {
+                writers.spawn(clients::run_commands(client, self.router()));
+            }
+            writers.spawn(clients::break_lock(self.router()));
+        }
         writers.spawn(clients::probe(self.router()));
         for (client, prefix) in ["register/", "register/1", "lock/", "journal/0/1", "nothing/"].iter().enumerate() {
             tokio::spawn(clients::watch(client as u64, (*prefix).to_owned(), self.router()));

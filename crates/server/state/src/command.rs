@@ -28,12 +28,15 @@ pub struct Command {
     pub wall_offset_ms: i64,
     /// It is refused unless these hold. Exists since format 19.
     pub premises: Vec<crate::Premise>,
+    /// Where the leader's clock began its term, if the state's clock may be behind that; otherwise 0. Exists since format
+    /// 22.
+    pub term_start_ms: u64,
 }
 
 impl Command {
     /// A command without an author, from a leader whose clocks agree.
     pub fn new(now_ms: u64, operation: Operation) -> Self {
-        Self { now_ms, operation, author: Author::Unknown, wall_offset_ms: 0, premises: Vec::new() }
+        Self { now_ms, operation, author: Author::Unknown, wall_offset_ms: 0, premises: Vec::new(), term_start_ms: 0 }
     }
 }
 

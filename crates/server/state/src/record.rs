@@ -131,7 +131,7 @@ pub const FORMAT_OF_JOINING_LATER: Format = 20;
 pub const FORMAT_OF_PREMISES: Format = 19;
 
 /// The first format in which a restore can be rolled back, deleted tokens are remembered, and the history keeps old ACL
-/// entries and the last large change. Deleting the key of a lock starts its lock delay.
+/// entries and the last large change. Deleting the key of a lock starts its lock delay, and no election shortens one.
 pub const FORMAT_OF_ROLLBACKS: Format = 22;
 
 /// The state's header.

@@ -116,10 +116,11 @@ impl State {
         self.staging.as_deref().map(|staging| &staging.state)
     }
 
-    /// Whether the history or a kept state has something that is too old at this time.
+    /// Whether a command at this time would drop old changes or a kept state, or end a lock delay.
     pub fn has_expired(&self, now_ms: u64) -> bool {
         self.history().is_some_and(|history| history.has_expired(now_ms))
             || self.kept.iter().any(|kept| kept.has_expired(now_ms))
+            || self.keys.delays().any(|(_, until_ms)| (self.header.clock_ms + 1..=now_ms).contains(until_ms))
     }
 
     /// The built-in certificate authority, if there is one yet.

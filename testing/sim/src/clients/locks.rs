@@ -150,14 +150,14 @@ impl User {
 }
 
 impl Accounts {
-    fn begin_hold(&self, key: &str, client: u64) -> usize {
+    pub(super) fn begin_hold(&self, key: &str, client: u64) -> usize {
         let from = self.moment();
         let mut inner = self.lock();
         inner.holds.push(Hold { key: key.to_owned(), client, from, until: None });
         inner.holds.len() - 1
     }
 
-    fn end_hold(&self, position: usize) {
+    pub(super) fn end_hold(&self, position: usize) {
         let now = self.moment();
         self.lock().holds[position].until = Some(now);
     }

@@ -2,6 +2,7 @@
 //! they last saw. Each call goes to any node, whatever its role: a leader, a follower, a client agent, or a server that
 //! is cut off.
 
+mod commands;
 mod delays;
 pub mod feed;
 mod home;
@@ -25,6 +26,7 @@ use quorate_base::panics::OrAbort as _;
 use quorate_protocol::NodeId;
 use tokio::time::Instant;
 
+pub use commands::{break_lock, run_commands};
 pub use delays::{DelayedAttempt, measure_delays};
 pub use home::{finalize_upgrade, register_home};
 pub use journal::write_journal;

@@ -77,19 +77,19 @@ pub async fn restore_everything(mut router: Router) {
     }
 }
 
-/// A token that a restore has brought back, and one that it has undone.
+/// A token that was deleted after the archive was saved, and one that was created since.
 type Restored = Option<[Caller; 2]>;
 
-/// After a restore, every node knows the tokens of the archive and no others.
+/// After a restore, no node knows either of them.
 async fn check_tokens(tokens: Restored, router: Router) {
-    let Some([back, undone]) = tokens else { return };
+    let Some(callers) = tokens else { return };
     sleep(ACL_TTL).await;
     for node in router.directory.get() {
-        for (caller, is_known) in [(back.clone(), true), (undone.clone(), false)] {
+        for caller in callers.clone() {
             let handle = node.handle.clone();
             let rights = node.run(async move { handle.acl().permissions(&caller).await }).await;
-            if rights.is_some_and(|rights| (rights == Err(Refusal::unknown_token())) == is_known) {
-                router.accounts.complain("tokens", format!("after a restore, a token is known: {}", !is_known));
+            if rights.is_some_and(|rights| rights != Err(Refusal::unknown_token())) {
+                router.accounts.complain("tokens", "after a restore, a token is known that must be gone".to_owned());
             }
         }
     }

@@ -1,8 +1,9 @@
 //! A lock delay lasts as long as it should, whatever wall clocks do: never longer, and not shorter either as long as
 //! there is no change of leader.
 //!
-//! A new leader's clock starts at the later of the state's clock and its own wall clock. So a change of leader may end
-//! a delay early, by as much as the clocks differ; or the rest of the delay may start counting from then.
+//! A new leader's clock starts at the later of the state's clock and its own wall clock. So after a change of leader,
+//! the rest of the delay may start counting from then. Before format 22 it may also end early, by as much as the clocks
+//! differ. The clients that run commands show that it doesn't since.
 
 use std::cell::RefCell;
 use std::time::Duration;

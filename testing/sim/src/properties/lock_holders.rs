@@ -1,5 +1,5 @@
 //! A lock is never held twice. From the moment a client is granted it until that client starts to release it, nobody
-//! else is granted it. And while a key exists, no two holders have the same lock index.
+//! else is granted it, and no two commands under one lock ever run at once. And while a key exists, no two holders have the same lock index.
 
 use std::collections::BTreeMap;
 

@@ -4,7 +4,8 @@ use quorate_consensus::{Command as Proposal, Role};
 use quorate_protocol::codec::NeedsNewerFormat;
 use quorate_protocol::{ProposeError, ReadError, Refusal, codec};
 use quorate_state::{
-    Author, Command, FORMAT_BASELINE, FORMAT_OF_PREMISES, Operation, Premise, Refusal as StateRefusal, Response,
+    Author, Command, FORMAT_BASELINE, FORMAT_OF_PREMISES, FORMAT_OF_ROLLBACKS, Operation, Premise,
+    Refusal as StateRefusal, Response,
 };
 use tokio::time::Instant;
 
@@ -143,10 +144,10 @@ impl Server {
         term: Option<u64>,
     ) -> Result<Attempt, ProposeError> {
         let Timestamp { term: stamped_in, now_ms } = self.timestamp()?;
-        let format = match self.store.published() {
+        let (format, clock_ms) = match self.store.published() {
             // To the sender, fenced servers are like those without a leader: nothing was written, and it may try again.
             state if state.is_fenced_against(operation) => return Err(ProposeError::NotLeader { leader: None }),
-            state => state.format(),
+            state => (state.format(), state.clock_ms()),
         };
         if format < FORMAT_BASELINE && !matches!(operation, Operation::ActivateFormat(_)) {
             return Err(ProposeError::NotLeader { leader: None });
@@ -157,6 +158,9 @@ impl Server {
         // An older format has no place for these, and all servers must apply the same command.
         if format >= FORMAT_OF_PREMISES {
             command.premises.clone_from(&by.premises);
+        }
+        if format >= FORMAT_OF_ROLLBACKS {
+            command.term_start_ms = self.store.clock.start_ms(stamped_in).filter(|ms| *ms > clock_ms).unwrap_or(0);
         }
         let bytes = match codec::encode_command(&command, format) {
             Ok(bytes) => bytes,

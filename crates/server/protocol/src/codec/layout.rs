@@ -8,7 +8,10 @@ use quorate_state::*;
 
 use super::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
 
-wire_struct!(Command { now_ms, operation } hint author since 16 hint wall_offset_ms since 16 hint premises since 19);
+wire_struct!(
+    Command { now_ms, operation }
+    hint author since 16 hint wall_offset_ms since 16 hint premises since 19 hint term_start_ms since 22
+);
 wire_struct!(Premise { subject, value });
 wire_enum!(Subject {
     1 = NodeName(name), 2 = NodeIndex(name), 3 = NodeWithId(id), 4 = ServiceName(node, id), 5 = CheckOwner(node, id),

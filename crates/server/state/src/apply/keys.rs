@@ -139,6 +139,19 @@ impl State {
         }
     }
 
+    /// Between two terms, the clock jumps by as much as the leaders' wall clocks differ. That is no time in which a
+    /// former holder could have stopped, so it doesn't count for lock delays.
+    pub(super) fn postpone_lock_delays(&mut self, term_start_ms: u64) {
+        let clock_ms = self.header.clock_ms;
+        if term_start_ms <= clock_ms {
+            return;
+        }
+        let running = self.keys.delays().filter(|(_, until_ms)| **until_ms > clock_ms);
+        for (key, left_ms) in Vec::from_iter(running.map(|(key, until_ms)| (key.clone(), until_ms - clock_ms))) {
+            self.keys.delay(key, term_start_ms.saturating_add(left_ms));
+        }
+    }
+
     /// Deletes a key if it was last changed at `index`. A key that doesn't exist counts as deleted.
     pub(super) fn delete_cas(&mut self, key: &Key, index: Index, effects: &mut Effects) -> bool {
         match self.keys.get(key) {

@@ -50,6 +50,7 @@ impl State {
     /// position in the log. It grows from call to call and is at least 2: the first entry of a log is always the
     /// cluster's own, so index 1 can stand for something that never existed.
     pub fn apply(&mut self, log_index: u64, command: Command, changes: &mut Changes) -> Response {
+        self.postpone_lock_delays(command.term_start_ms);
         self.advance_clock(command.now_ms);
         let index = log_index.saturating_add(self.header.offset);
         let mut effects = Effects::new(index);

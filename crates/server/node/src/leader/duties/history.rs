@@ -1,4 +1,4 @@
-//! Adds the election to the history, has old changes expire while nothing is written, and keeps the history small
+//! Adds the election to the history, has old changes and lock delays expire while nothing is written, and keeps the history small
 //! enough for the disk.
 
 use std::time::Duration;

@@ -49,6 +49,11 @@ impl LeaderClock {
         }
         clock.now_ms(clocks)
     }
+
+    /// The first timestamp of this term, once it has had one.
+    pub(crate) fn start_ms(&self, term: u64) -> Option<u64> {
+        self.0.lock().or_abort().as_ref().filter(|clock| clock.term == term).map(|clock| clock.started_ms)
+    }
 }
 
 struct TermClock {

@@ -104,6 +104,7 @@ fn the_layout_never_changes() {
         author: quorate_state::Author::Unknown,
         wall_offset_ms: 0,
         premises: Vec::new(),
+        term_start_ms: 0,
         now_ms: 300,
         operation: Operation::Key(KeyOperation {
             key: "k".into(),
