@@ -80,17 +80,45 @@ fn the_next_holder_starts_only_after_one_that_is_cut_off_has_stopped() {
 }
 
 #[test]
-fn nobody_follows_at_once_when_the_keys_of_a_lock_are_deleted() {
+fn nobody_follows_at_once_when_a_lock_is_deleted_or_restored_away() {
     let scratch = Scratch::new("lock-deleted");
     let agent = Agent::start_in_memory(&[]);
-    for (limit, name) in [("-n=1", "lock"), ("-n=2", "semaphore")] {
-        let command = format!("echo >>{}; exec sleep 30", scratch.path(name));
-        let mut holder = agent.spawn(&["lock", limit, name, &command], Stdio::null(), Stdio::null());
-        scratch.lines(name, 1);
-        agent.tell(&["kv", "delete", "-recurse", name], b"");
-        assert_eq!(agent.outcome(&["lock", limit, "-timeout=300ms", name, "true"]).0, Some(1), "{name}");
-        assert_eq!(holder.wait().unwrap().code(), Some(2));
+    let backup = scratch.path("backup");
+    agent.tell(&["snapshot", "save", &backup], b"");
+    for (limit, way) in [(1, "delete"), (2, "delete"), (2, "evict"), (1, "restore"), (2, "restore")] {
+        let name = format!("{way}{limit}");
+        let lock = ["lock", &format!("-n={limit}")];
+        let command = format!("echo >>{}; exec sleep 30", scratch.path(&name));
+        let spawn = || agent.spawn(&[&lock[..], &[&name, &command]].concat(), Stdio::null(), Stdio::null());
+        let holders = Vec::from_iter((0..limit).map(|_| spawn()));
+        scratch.lines(&name, limit);
+        // A holder that has stopped its command may give its slot back, so these must not notice anything.
+        holders.iter().for_each(|holder| signal(holder, Signal::SIGSTOP));
+        let keys = agent.tell(&["kv", "get", "-keys", &format!("{name}/")], b"");
+        match way {
+            "delete" => agent.tell(&["kv", "delete", "-recurse", &name], b""),
+            "evict" => agent.tell(&["kv", "delete", keys.lines().last().unwrap()], b""),
+            _ => agent.tell(&["snapshot", "restore", &backup], b""),
+        };
+        assert_eq!(agent.outcome(&[&lock[..], &["-timeout=300ms", &name, "true"]].concat()).0, Some(1), "{name}");
+        for mut holder in holders {
+            holder.kill().unwrap();
+            holder.wait().unwrap();
+        }
     }
+}
+
+#[test]
+fn a_holder_is_not_suspended_without_its_command_and_needs_one() {
+    let scratch = Scratch::new("lock-suspended");
+    let agent = Agent::start_in_memory(&[]);
+    assert_eq!(agent.outcome(&["lock", "job", " "]).0, Some(1));
+    let command = format!("echo >>{}; exec sleep 30", scratch.path("started"));
+    let mut holder = agent.spawn(&["lock", "job", &command], Stdio::null(), Stdio::null());
+    scratch.lines("started", 1);
+    signal(&holder, Signal::SIGTSTP);
+    agent.tell(&["kv", "delete", "job/.lock"], b"");
+    wait_until("it has noticed the loss", || holder.try_wait().unwrap().is_some());
 }
 
 #[test]

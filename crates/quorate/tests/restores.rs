@@ -93,15 +93,18 @@ fn a_repeated_restore_and_a_restart_leave_the_way_back() {
     let start = || Agent::start_until(&["cluster leadership acquired"], &["-server", "-bootstrap", &data]);
     let agent = start();
     let old = save(&agent, &scratch, "old");
-    agent.tell(&["kv", "put", "precious", ""], b"");
-    for _ in 0..3 {
-        snapshot(&agent, "restore", &[&old]);
+    snapshot(&agent, "restore", &[&old]);
+    for _ in 0..20 {
+        agent.tell(&["kv", "put", "-flags=1", "precious", ""], b"");
+        agent.tell(&["kv", "put", "precious", ""], b"");
     }
+    let reports = [(); 4].map(|()| snapshot(&agent, "restore", &[&old]));
+    assert_eq!(reports.map(|report| report.contains("is dropped")), [false, false, true, true]);
     agent.stop();
     let agent = start();
     let plan = snapshot(&agent, "rollback", &["-dry-run"]);
-    let first = plan.split([' ', ',']).find(|word| word.starts_with("-before=")).unwrap();
-    snapshot(&agent, "rollback", &[first]);
+    let earlier = plan.split([' ', ',']).rfind(|word| word.starts_with("-before=")).unwrap();
+    snapshot(&agent, "rollback", &[earlier]);
     assert_eq!(keys(&agent), "precious ");
 }
 
@@ -118,8 +121,10 @@ fn deleted_tokens_stay_deleted_and_agents_keep_theirs() {
     let scratch = Scratch::new("restore-tokens");
     let agent = Agent::start_in_memory(&[&configuration("")]);
     let leaked = with_policy(&agent, "leaked", r#"key_prefix "" { policy = "write" }"#);
+    let demoted = token(&agent, json!({"Policies": [{"Name": "global-management"}]}));
     let backup = save(&agent, &scratch, "backup");
     manage(&agent, "DELETE", &format!("/v1/acl/token/{}", leaked.0), Value::Null);
+    manage(&agent, "PUT", &format!("/v1/acl/token/{}", demoted.0), json!({"Policies": []}));
     let of_application = with_policy(&agent, "application", r#"key_prefix "" { policy = "read" }"#);
     let of_agents = [
         token(&agent, json!({"NodeIdentities": [{"NodeName": agent_name(&agent), "Datacenter": "dc1"}]})),
@@ -133,12 +138,13 @@ fn deleted_tokens_stay_deleted_and_agents_keep_theirs() {
         let report = snapshot(&agent, "restore", &[&backup]);
         assert!(report.contains(&format!(r#"deleted since: 1 "{} leaked""#, leaked.0)), "{report}");
         assert!(!works(&agent, &leaked) && !works(&agent, &of_application));
+        assert!(works(&agent, &demoted) && !sees_nodes(&agent, &demoted));
         assert!(of_agents.iter().all(|token| sees_nodes(&agent, token)));
     }
     snapshot(&agent, "restore", &[&later]);
     assert!(works(&agent, &of_application), "only a restore had removed it");
     snapshot(&agent, "restore", &["-revive-tokens", &backup]);
-    assert!(works(&agent, &leaked));
+    assert!(works(&agent, &leaked) && sees_nodes(&agent, &demoted));
     manage(&agent, "DELETE", &format!("/v1/acl/token/{}", of_application.0), Value::Null);
     manage(&agent, "DELETE", &format!("/v1/acl/token/{}", of_agents[0].0), Value::Null);
     snapshot(&agent, "rollback", &[]);

@@ -158,6 +158,16 @@ fn acl_entries_come_back_with_their_links_and_secrets() {
         let shown = last(&agent, "acl").to_string() + &undo(&last_index(&agent, "acl"));
         assert!(may_write() && !shown.contains(secret), "{entry}: {shown}");
     }
+    for (first, second) in [(&policy, &role), (&role, &token)] {
+        for order in [[1, 0], [0, 1]] {
+            let deletions = [first, second].map(|entry| {
+                manage(&agent, "DELETE", entry, Value::Null);
+                last_index(&agent, "acl")
+            });
+            order.iter().for_each(|position: &usize| drop(undo(&deletions[*position])));
+            assert!(may_write(), "{first} and {second} in the order {order:?}");
+        }
+    }
     assert!(run(&agent, &format!("acl undo {policy_created}")).1.contains("link to it by now"));
     manage(&agent, "DELETE", &token, Value::Null);
     assert!(run(&agent, &format!("acl undo {token_created}")).1.contains("it has changed since"));

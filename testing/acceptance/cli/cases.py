@@ -7,8 +7,8 @@ them, {dir} a directory of theirs, and {index:KEY} the ModifyIndex of a key. Wor
 import dataclasses
 
 # What to compare on standard error: all of it; the first line, if Consul prints all flags after it; or only whether there is
-# something, if Quorate has its own message.
-ALL, FIRST_LINE, SAID = "all", "first line", "said"
+# something, if Quorate has its own message; or nothing, if Quorate reports more there.
+ALL, FIRST_LINE, SAID, IGNORED = "all", "first line", "said", "ignored"
 LATE_FLAG = "{} comes too late: flags go before the arguments. If it is an argument, put -- before the first one\n"
 EXTRA_ARGUMENT = (1, "", "Too many arguments (expected 0, got 1)\n")
 
@@ -219,7 +219,8 @@ OTHERS = [
     case("snapshot inspect -format=x {dir}/saved", own_server=True),
     case("snapshot inspect {dir}/saved", own_server=True, first_line=True),
     case("snapshot inspect {dir}/saved x", own_server=True),
-    case("snapshot restore {dir}/saved", own_server=True),
+    # Quorate also prints what has changed.
+    case("snapshot restore {dir}/saved", own_server=True, errors=IGNORED),
 ]
 
 CATALOG = [

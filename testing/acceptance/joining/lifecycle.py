@@ -26,7 +26,12 @@ def application(node: Node, token: str, datacenter: str = "", lock: str = "leade
 
     # A session in a different datacenter needs a node of that.
     owner = {"Node": f"{datacenter}1", "Checks": []} if datacenter else {}
-    session = json.loads(request("PUT", "session/create", {"TTL": "10s", **owner})[1])["ID"]
+
+    def create_session():
+        status, answer = request("PUT", "session/create", {"TTL": "10s", **owner})
+        return status == 200 and json.loads(answer)["ID"]
+
+    session = until("its node is in the catalog and alive, so that it can have a session", create_session)
     same(request("PUT", f"kv/service/web/{lock}?acquire={session}", b""), (200, b"true"))
     answers, stop = [], threading.Event()
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use quorate_backup::{Destination, Snapshot};
+use quorate_base::metrics::{Gauge, Registry};
 use quorate_config::Settings;
 use quorate_config::settings::BackupSettings;
 use quorate_node::Handle;
@@ -22,18 +23,20 @@ const READY_POLL: Duration = Duration::from_millis(250);
 const FREE_PER_BYTE: u64 = 2;
 
 /// Starts the schedule, if this server has one.
-pub(super) fn start(settings: &Settings, node: &Handle) {
+pub(super) fn start(settings: &Settings, node: &Handle, metrics: &Registry) {
     if let Some(backups) = &settings.backups {
-        node.host().spawn(run(node.clone(), backups.clone()));
+        node.host().spawn(run(node.clone(), backups.clone(), metrics.gauge("quorate.backups.own_failing")));
     }
 }
 
-async fn run(node: Handle, settings: BackupSettings) {
+async fn run(node: Handle, settings: BackupSettings, failing: Gauge) {
     loop {
         while node.readiness().is_err() || node.is_on_standby() {
             tokio::time::sleep(READY_POLL).await;
         }
-        let pause = match save(&node, &settings).await {
+        let saved = save(&node, &settings).await;
+        failing.set(u8::from(saved.is_err()).into());
+        let pause = match saved {
             Ok(()) => settings.interval,
             Err(error) => {
                 warn!(path = %settings.path.display(), "can't save a backup: {error:#}");

@@ -222,7 +222,7 @@ fn http_server(settings: &Settings, base: &Base, node: &Handle, local: Local) ->
 fn finish(configuration: Configuration, base: Base, mut parts: Parts) -> Reloader {
     let settings = &configuration.settings;
     parts.node.set_agent_setup(agent_setup(settings, &base, &parts));
-    backups::start(settings, &parts.node);
+    backups::start(settings, &parts.node, &base.metrics);
     base.host.spawn(telemetry::send(parts.telemetry.subscribe(), base.metrics));
     parts.watches.replace(settings.definitions.watches.clone(), settings);
     // Test containers and scripts wait for this Consul log line.

@@ -111,11 +111,11 @@ pub enum Operation {
 impl Operation {
     /// Whether it is a way for an operator or the leader to make the state smaller, and so must work on a full disk.
     pub fn frees_room(&self) -> bool {
-        use history::Operation::{Configure, FitDisk, Purge};
+        use history::Operation::{Configure, FitDisk, ForgetLarge, Purge};
         match self {
             Self::Key(KeyOperation { verb, .. }) => *verb == KeyVerb::DeleteTree,
             Self::Restore(step) => matches!(step, RestoreStep::Abandon(_) | RestoreStep::DiscardKept),
-            Self::History(operation) => matches!(**operation, Configure(_) | Purge(_) | FitDisk(_)),
+            Self::History(operation) => matches!(**operation, Configure(_) | Purge(_) | FitDisk(_) | ForgetLarge),
             _ => false,
         }
     }

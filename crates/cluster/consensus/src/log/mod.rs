@@ -489,14 +489,17 @@ impl Shared {
         }
     }
 
-    /// Whether the disk still has room for a snapshot, which may be a quarter larger than the last one, and for the
-    /// small file that replaces one that is vacated.
-    fn check_spare(&self) -> io::Result<()> {
-        let snapshot = match self.snapshot_bytes.load(Ordering::Relaxed) {
-            // A state is hardly larger than the log that created it.
-            0 => self.state().stream.min(smallest_bytes(self.config.segment_bytes)),
-            known => known + known / 4,
+    /// Whether the disk still has room for a snapshot beside a new file, and for the small file that replaces one that is
+    /// vacated. The snapshot may be a quarter larger than the last one, or have grown by all of the log. The smallest
+    /// file doesn't count for that, or a small disk would have no room for any.
+    fn check_spare(&self, capacity: u64) -> io::Result<()> {
+        let last = self.snapshot_bytes.load(Ordering::Relaxed);
+        let files = {
+            let writer = self.queue.writer();
+            writer.sealed.iter().map(|(segment, _)| segment).chain([&writer.active]).map(|it| it.capacity).sum::<u64>()
         };
+        let growth = files + if capacity > smallest_bytes(self.config.segment_bytes) { capacity } else { 0 };
+        let snapshot = last + growth.max(last / 4);
         let disk = &*self.host.disk;
         // If this file outlives a crash, it looks like an unfinished snapshot and is removed.
         let path = self.config.directory.join(format!("{:016x}.part", self.host.random.number()));
@@ -511,7 +514,7 @@ impl Shared {
         loop {
             let header = segment::Header { sequence, capacity, salt: self.host.random.number() };
             let prepared = Segment::prepare(&*self.host.disk, &self.config.directory, header, true);
-            let prepared = prepared.and_then(|segment| match self.check_spare() {
+            let prepared = prepared.and_then(|segment| match self.check_spare(capacity) {
                 Ok(()) => Ok(segment),
                 Err(error) => {
                     // Best effort: whatever stays is removed at the next start.

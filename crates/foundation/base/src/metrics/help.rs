@@ -155,6 +155,7 @@ static HELP: &[(&str, &str)] = &[
     ("process_virtual_memory_max_bytes", "The most address space that the process may have in bytes; -1 for no limit."),
     ("quorate.audit.events_lost", "Audit events that could not be written."),
     ("quorate.backups.failing", "Services of snapshot agents that save no snapshots; only on servers."),
+    ("quorate.backups.own_failing", "1 if this server's last automatic backup failed, otherwise 0."),
     ("quorate.certificate.expiry_seconds", "Time until a certificate or CA expires, by its use; negative after that."),
     ("quorate.clients.held_bytes", "Memory that clients make the server hold in bytes; near 512 MiB they are refused."),
     ("quorate.config.last_reload_refused", "1 if the last reload of the configuration was refused, otherwise 0."),

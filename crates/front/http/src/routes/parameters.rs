@@ -249,7 +249,8 @@ pub(super) const REVERT: &[Parameter] = &[
 
 // Snapshots.
 
-const REVIVE_TOKENS: Parameter = flag("revive-tokens", "Brings back tokens that were deleted since.");
+const REVIVE_TOKENS: Parameter =
+    flag("revive-tokens", "Brings back tokens that were deleted since, and takes back updates of tokens.");
 
 pub(super) const RESTORE: &[Parameter] = &[
     flag("force", "Restores a different cluster's snapshot, although this one has data."),

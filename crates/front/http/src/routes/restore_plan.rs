@@ -29,6 +29,8 @@ pub(super) struct PlanView<'a> {
     source: Option<KeptView>,
     /// All states that were kept before this request, oldest first.
     kept_states: Vec<KeptView>,
+    /// The one that is dropped to make room for the present state, if any.
+    dropped_state: Option<KeptView>,
     /// For each kind of entry that differs. The health of checks is left out.
     changes: Vec<DifferenceView<'a>>,
     /// Tokens that stay although the snapshot lacks them, because agents or operators may depend on them.
@@ -110,6 +112,7 @@ impl<'a> PlanView<'a> {
             needs_force: plan.needs_force,
             source: plan.source.as_ref().map(kept),
             kept_states: plan.kept.iter().map(kept).collect(),
+            dropped_state: plan.dropped.as_ref().map(kept),
             changes: plan.differences.iter().map(change).collect(),
             kept_tokens: names(&plan.kept_tokens),
             deleted_tokens: names(&plan.deleted_tokens),

@@ -23,6 +23,8 @@ use quorate_api::SessionCreate;
 use quorate_api::client::Client;
 use quorate_api::session::LockDelay;
 use quorate_base::duration::GoDuration;
+use rustix::process::Signal;
+use tokio::signal::unix::{SignalKind, signal};
 
 pub(super) use self::holding::Holding;
 use self::holding::HoldingError;
@@ -37,6 +39,9 @@ use quorate_scripts::key_path::cleaned;
 /// Runs a command while a lock is held.
 pub(super) async fn lock(flags: LockFlags) -> Result<(), Failure> {
     let mut shutdown = Shutdown::listen().map_err(Failure::of("Error listening to signals"))?;
+    // Ctrl-Z would stop only this program. Its command would run on, and the lock would go to somebody else.
+    let _never_suspended =
+        signal(SignalKind::from_raw(Signal::TSTP.as_raw())).map_err(Failure::of("Error listening to signals"))?;
     let job = Job::new(flags).await?;
     let mut making = std::pin::pin!(job.session());
     let session = tokio::select! {
@@ -79,7 +84,7 @@ impl Job {
         if flags.n <= 0 {
             return Err(Failure::new("Lock holder limit must be positive"));
         }
-        if flags.arguments.len() < 2 {
+        if flags.arguments.iter().skip(1).all(|word| word.as_encoded_bytes().trim_ascii().is_empty()) {
             return Err(Failure::new("Key prefix and child command must be specified"));
         }
         let wait = flags.timeout.or(flags.old_timeout).unwrap_or_default();

@@ -157,10 +157,13 @@ fn pretty(contents: &Contents) -> String {
         row("Term", term.to_string()),
         row("Version", version.to_string()),
     ];
-    let origin = [("Cluster", cluster), ("Datacenter", datacenter), ("Time", time)];
-    let origin =
-        origin.into_iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| row(name, value.clone()));
-    let mut text = columns(&Vec::from_iter(meta.into_iter().chain(origin)), " ", GAP);
+    let mut text = columns(&meta, " ", GAP);
+    // These must not widen the column that Consul's lines have.
+    for (name, value) in [("Cluster", cluster), ("Datacenter", datacenter), ("Time", time)] {
+        if !value.is_empty() {
+            text += &format!("\n {name:<12} {}", value.escape_debug());
+        }
+    }
     text.push_str("\n\n");
     text.push_str(&table("Type", &contents.stats, contents.total_size));
     if let Some(keys) = &contents.key_stats {

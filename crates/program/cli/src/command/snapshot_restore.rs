@@ -29,6 +29,7 @@ struct Plan {
     needs_force: bool,
     source: Option<Kept>,
     kept_states: Vec<Kept>,
+    dropped_state: Option<Kept>,
     changes: Vec<Change>,
     kept_tokens: Names,
     deleted_tokens: Names,
@@ -188,6 +189,8 @@ impl Plan {
         rows.extend(self.kept_tokens.row("keep", "tokens of agents or operators"));
         rows.extend(self.deleted_tokens.row("leave out", "tokens that were deleted since"));
         lines.extend((!rows.is_empty()).then(|| columns(&rows, "  ", 2)));
+        let dropped = self.dropped_state.iter();
+        lines.extend(dropped.map(|it| format!("To make room, the state from before index {} is dropped.", it.index)));
         lines.join("\n")
     }
 

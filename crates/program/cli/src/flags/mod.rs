@@ -178,7 +178,8 @@ pub(crate) enum Command {
         this program is killed, so is the command, and the lock is free again within 45 s. A holder that\n\
         can't reach the servers for 9 s ends its command, before anybody else can get the lock.\n\n\
         The command gets CONSUL_LOCK_HELD=true, and in QUORATE_FENCING_TOKEN a number that is higher than that\n\
-        of any earlier holder. Pass it to what you write to, in case this machine freezes.\n\n\
+        of any earlier holder in this cluster. Pass it to what you write to, in case this machine freezes.\n\
+        Ctrl-Z has no effect.\n\n\
         The words of the command are joined and given to a shell, which splits them again. With -shell=false\n\
         they are passed as they are.\n\n\
         Examples: quorate lock service/backup/lead ./backup.sh\n          \

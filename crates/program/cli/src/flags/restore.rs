@@ -15,7 +15,7 @@ pub(crate) struct ReplaceFlags {
     /// Don't ask on a terminal.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) yes: Option<bool>,
-    /// Bring back the tokens that were deleted since.
+    /// Bring back the tokens that were deleted since, and take back updates of tokens.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) revive_tokens: Option<bool>,
     #[command(flatten)]

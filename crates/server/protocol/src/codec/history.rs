@@ -16,6 +16,7 @@ wire_enum!(Operation {
     8 = Revert(undo, keys) since 22,
     9 = TakeBackAcl(index) since 22,
     10 = FitDisk(limit) since 22,
+    11 = ForgetLarge since 22,
 });
 wire_struct!(SettingsChange { keeps_values, bytes_max, age_max_ms, exclude, include });
 wire_struct!(Undo { index, prefix });

@@ -3,7 +3,7 @@
 use quorate_state::history::{
     Action, Author, Conflict, Entry, Event, History, Log, Moment, Operation, Undo, UndoError, UndoPlan,
 };
-use quorate_state::{AclId, Index, Key, State};
+use quorate_state::{AclId, Changes, Command, Index, Key, Response, State};
 
 use super::authors::{self, Authors};
 use super::{Failure, HistoryError};
@@ -156,6 +156,16 @@ impl UndoRequest {
         self.refuse_prefix("an ACL entry")?;
         let plan =
             state.plan_acl_undo(super::of(state)?, entry.index).map_err(|error| self.refuse(error, permissions))?;
+        // Its name may be taken by now, or what it links to may be gone.
+        let trial = Command::new(
+            state.clock_ms(),
+            quorate_state::Operation::History(Operation::TakeBackAcl(entry.index).into()),
+        );
+        if plan.conflict.is_none()
+            && let Response::Refused(refusal) = state.clone().apply(state.index() + 1, trial, &mut Changes::default())
+        {
+            return Err(HistoryError::Invalid(format!("this change can't be taken back now: {refusal}")).into());
+        }
         let (kind, name) = match plan.id {
             AclId::Token(accessor) => ("token", format!("{accessor} {}", plan.name)),
             AclId::Policy(_) => ("policy", plan.name),

@@ -38,7 +38,7 @@ pub enum Source {
 pub struct RestoreOptions {
     /// Whether a different cluster's snapshot may replace data.
     pub is_forced: bool,
-    /// Whether tokens come back although they were deleted.
+    /// Whether tokens come back as they were, although they were deleted or updated.
     pub revives_tokens: bool,
     /// Whether to change nothing.
     pub is_dry_run: bool,
@@ -56,6 +56,8 @@ pub struct RestorePlan {
     pub kept: Vec<Replaced>,
     /// For a rollback, the one that it goes back to.
     pub source: Option<Replaced>,
+    /// The one that has to make room for the present state.
+    pub dropped: Option<Replaced>,
     /// For each kind of entry that differs.
     pub differences: Vec<Difference>,
     /// The tokens that stay although the source lacks them.
@@ -96,6 +98,8 @@ impl RestoreRequest {
         if let Response::Refused(refusal) = after.apply(state.index() + 1, command, &mut Changes::default()) {
             return Err(refusal.into());
         }
+        let is_kept = |replaced: &Replaced| after.kept_states().iter().any(|kept| kept.replaced == *replaced);
+        plan.dropped = plan.kept.iter().copied().find(|replaced| !is_kept(replaced));
         plan.differences = compare::differences(state, &after);
         if let Some(saved) = saved {
             plan.kept_tokens = tokens_only_in(&after, saved);
@@ -131,7 +135,7 @@ fn name_of_token(token: &Token) -> String {
 }
 
 fn not_kept(kept: &[Replaced]) -> Refusal {
-    let indices = Vec::from_iter(kept.iter().map(|replaced| replaced.index.to_string())).join(" and ");
+    let indices = Vec::from_iter(kept.iter().map(|replaced| replaced.index.to_string())).join(", ");
     Refusal::Invalid(match kept {
         [] => "there is nothing to roll back: the state from before a restore is kept for seven days".to_owned(),
         _ => format!("there is no such state to go back to; the servers have those from before index {indices}"),

@@ -26,6 +26,7 @@ impl State {
             }
             Operation::Purge(prefix) => effects.events.push(Arc::make_mut(history).purge(&prefix)),
             Operation::FitDisk(limit) => Arc::make_mut(history).fit_disk(limit),
+            Operation::ForgetLarge => Arc::make_mut(history).forget_large(),
             Operation::Undo(undo, keys) => {
                 let history = history.clone();
                 self.undo(self.plan_undo_by_stamps(&history, &undo), keys, effects)?;

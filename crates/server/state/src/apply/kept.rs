@@ -8,9 +8,9 @@ use crate::{Replaced, State};
 
 /// How long a state is kept: a week. Like the next, it is part of the format.
 const AGE_MS_MAX: u64 = 7 * 24 * 3_600_000;
-/// Each takes as much memory and disk as it did in use. With two, a restore that is repeated by mistake doesn't push out
-/// the state from before the first.
-const STATES_MAX: usize = 2;
+/// Each takes as much memory and disk as it did in use. With three, restores that are repeated by mistake push out only
+/// each other, even if there was one earlier in the week.
+const STATES_MAX: usize = 3;
 
 /// A state that a restore or a rollback has replaced.
 #[derive(Clone, Debug, PartialEq)]
@@ -32,7 +32,7 @@ impl State {
         &self.kept
     }
 
-    /// Keeps the data of a state that this one replaces. If there is no room, an empty one goes, or else the newest.
+    /// Keeps the data of a state that this one replaces. If there is no room, the one goes that had the fewest writes.
     pub(crate) fn keep(&mut self, replaced: Replaced, old: Self) {
         let Self {
             header,
@@ -75,8 +75,9 @@ impl State {
             ..Self::new()
         };
         if self.kept.len() >= STATES_MAX {
-            let position = self.kept.iter().position(|kept| !kept.state.has_data());
-            self.kept.remove(position.unwrap_or(self.kept.len() - 1));
+            let writes = |kept: &KeptState| kept.state.index().saturating_sub(kept.state.restored());
+            let fewest = self.kept.iter().map(|kept| (writes(kept), kept.replaced.index)).min();
+            self.kept.retain(|kept| fewest.is_none_or(|(_, index)| index != kept.replaced.index));
         }
         self.kept.push(Arc::new(KeptState { replaced, state }));
     }

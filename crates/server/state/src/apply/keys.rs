@@ -5,8 +5,8 @@ use std::sync::Arc;
 use crate::effects::Effects;
 use crate::history::{Event, LockLoss};
 use crate::{
-    FORMAT_OF_ROLLBACKS, Index, Key, KeyEntry, KeyOperation, KeyValue, KeyVerb, LOCK_FLAGS, Refusal, Response,
-    SEMAPHORE_FLAGS, SEMAPHORE_KEY, SessionId, SessionReference, Stamp, State,
+    FORMAT_OF_ROLLBACKS, Index, Key, KeyEntry, KeyOperation, KeyValue, KeyVerb, Refusal, Response, SessionId,
+    SessionReference, Stamp, State,
 };
 
 /// The entry that a key has after a conditional write; `None` if the condition did not hold.
@@ -112,44 +112,10 @@ impl State {
             effects.note(|| Event::of_lock(key, session, LockLoss::KeyDeleted));
         }
         if self.follows(FORMAT_OF_ROLLBACKS) {
-            self.start_lock_delay(key.clone(), self.delay_after_loss_of(key, &old));
+            self.start_lock_delay(key.clone(), self.delay_after_deleting(key, &old));
         }
         self.keys.delete(key, effects.index);
         effects.key(key.clone(), Some(old));
-    }
-
-    /// How long those who depend on a key need to stop, if it is taken from them. The clients that use these flags never
-    /// delete what they hold. Others do, to release it, and so get no delay.
-    pub(super) fn delay_after_loss_of(&self, key: &Key, entry: &KeyEntry) -> u64 {
-        let of_holder = |entry: &KeyEntry| Some(self.sessions.get(entry.session?)?.lock_delay_ms());
-        let delay_ms = match entry.flags {
-            LOCK_FLAGS => of_holder(entry),
-            SEMAPHORE_FLAGS => key
-                .as_bytes()
-                .strip_suffix(SEMAPHORE_KEY.as_bytes())
-                .and_then(|folder| self.keys_under(folder).filter_map(|(_, contender)| of_holder(contender)).max()),
-            _ => None,
-        };
-        delay_ms.unwrap_or(0)
-    }
-
-    pub(super) fn start_lock_delay(&mut self, key: Key, delay_ms: u64) {
-        if delay_ms > 0 {
-            self.keys.delay(key, self.header.clock_ms.saturating_add(delay_ms));
-        }
-    }
-
-    /// Between two terms, the clock jumps by as much as the leaders' wall clocks differ. That is no time in which a
-    /// former holder could have stopped, so it doesn't count for lock delays.
-    pub(super) fn postpone_lock_delays(&mut self, term_start_ms: u64) {
-        let clock_ms = self.header.clock_ms;
-        if term_start_ms <= clock_ms {
-            return;
-        }
-        let running = self.keys.delays().filter(|(_, until_ms)| **until_ms > clock_ms);
-        for (key, left_ms) in Vec::from_iter(running.map(|(key, until_ms)| (key.clone(), until_ms - clock_ms))) {
-            self.keys.delay(key, term_start_ms.saturating_add(left_ms));
-        }
     }
 
     /// Deletes a key if it was last changed at `index`. A key that doesn't exist counts as deleted.

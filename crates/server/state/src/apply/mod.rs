@@ -14,6 +14,7 @@ mod format;
 mod history;
 mod kept;
 mod keys;
+mod lock_delays;
 mod migration;
 mod nodes;
 mod prepared;

@@ -13,8 +13,8 @@ use crate::effects::Effects;
 use crate::history::{self, Event, History};
 use crate::records::StateBuilder;
 use crate::{
-    FORMAT_OF_ROLLBACKS, Header, Index, Key, KeyEntry, LOCK_DELAY_MS_MAX, MANAGEMENT_POLICY, Record, Replaced,
-    Replacement, RestoreSource, RestoreStep, State, upgrade,
+    FORMAT_OF_ROLLBACKS, Header, Index, Key, LOCK_DELAY_MS_MAX, MANAGEMENT_POLICY, Record, Replaced, Replacement,
+    RestoreSource, RestoreStep, State, upgrade,
 };
 
 /// The largest index that a restored state may bring. It leaves room for indices to grow by one each nanosecond for
@@ -99,14 +99,13 @@ impl State {
 
     /// Swaps in a complete restore or a kept state, and keeps this one.
     fn replace(&mut self, replacement: &Replacement, effects: &mut Effects) -> Outcome {
-        let mut kept = self.kept.clone();
         let mut restored = match replacement.source {
             RestoreSource::Staged { id, steps, .. } => self.complete_restore(id, steps)?,
             RestoreSource::Kept(index) => {
-                let position = kept.iter().position(|kept| kept.replaced.index == index);
-                let position = position.ok_or_else(|| format!("the state from before index {index} is not kept"))?;
+                let kept = self.kept.iter().find(|kept| kept.replaced.index == index);
+                let kept = kept.ok_or_else(|| format!("the state from before index {index} is not kept"))?;
                 // The history's settings stay as they are.
-                Self { history: self.history.clone(), ..kept.remove(position).state.clone() }
+                Self { history: self.history.clone(), ..kept.state.clone() }
             }
         };
         self.leave_out_deleted_tokens(&mut restored, replacement, effects.index);
@@ -114,7 +113,7 @@ impl State {
         let old = self.clone();
         self.swap_in(restored, replacement.revives_tokens, effects);
         self.delay_locks_of(&old);
-        self.kept = kept;
+        self.kept.clone_from(&old.kept);
         self.keep(Replaced { index: effects.index, time_ms: effects.wall_ms }, old);
         Ok(())
     }
@@ -128,29 +127,6 @@ impl State {
         match staging.state.index() {
             index @ INDEX_MAX.. => Err(format!("restore {id} has index {index}, and the limit is {INDEX_MAX}").into()),
             _ => Ok(staging.state.clone()),
-        }
-    }
-
-    /// Those who held a lock in the old state, and don't in this one, get time to stop before anybody else has it.
-    fn delay_locks_of(&mut self, old: &Self) {
-        let clock_ms = self.header.clock_ms;
-        let mut delays =
-            Vec::from_iter(old.keys.delays().map(|(key, until)| (key.clone(), until.saturating_sub(clock_ms))));
-        for (key, held) in old.held_keys() {
-            let now = self.keys.get(key).cloned();
-            if now.as_ref().is_some_and(|now| now.session == held.session) {
-                continue;
-            }
-            if let Some(now) = now {
-                self.keys.put(key.clone(), Arc::new(KeyEntry { session: None, ..KeyEntry::clone(&now) }));
-            }
-            delays.extend(held.session.and_then(|id| old.sessions.get(id)).map(|it| (key.clone(), it.lock_delay_ms())));
-        }
-        for (key, delay_ms) in delays {
-            let is_free = self.keys.get(&key).is_none_or(|entry| entry.session.is_none());
-            if is_free && self.keys.delayed_until(&key) < clock_ms.saturating_add(delay_ms) {
-                self.start_lock_delay(key, delay_ms);
-            }
         }
     }
 

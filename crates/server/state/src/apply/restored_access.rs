@@ -7,8 +7,8 @@ use uuid::Uuid;
 
 use crate::tables::{Acl, references};
 use crate::{
-    ANONYMOUS_TOKEN, AclEntry, AclId, Author, Grants, Index, Link, MANAGEMENT_POLICY, OPEN_POLICY, Replacement,
-    RestoreSource, SERVER_SERVICE, State, Token, built_in_policy_name,
+    ANONYMOUS_TOKEN, AclEntry, AclId, Author, Grants, Index, Key, KeyOperation, KeyVerb, Link, MANAGEMENT_POLICY,
+    OPEN_POLICY, Replacement, RestoreSource, SERVER_SERVICE, State, Token, built_in_policy_name,
 };
 
 /// The templates whose rules are meant for agents.
@@ -18,19 +18,23 @@ const NAME_BYTES_KEPT: usize = 119;
 
 impl State {
     /// Whether anybody has stored anything, besides what a new cluster needs to run. The services on servers don't count:
-    /// they are there from the first start, and their agents register them again.
+    /// they are there from the first start, and their agents register them again. Nor do copies from other datacenters.
     pub fn has_data(&self) -> bool {
         let management = BTreeSet::from([MANAGEMENT_POLICY]);
-        let is_needed = |token: &Token| token.accessor == ANONYMOUS_TOKEN || gives_access(&token.grants, &management);
-        self.key_count() > 0
+        let is_own = |entry: &AclEntry| match entry {
+            _ if entry.is_global() && self.has_read_only_acls() => false,
+            AclEntry::Token(token) => token.accessor != ANONYMOUS_TOKEN && !gives_access(&token.grants, &management),
+            AclEntry::Policy(policy) => built_in_policy_name(policy.id).is_none() && policy.id != OPEN_POLICY,
+            AclEntry::Role(_) | AclEntry::AuthMethod(_) | AclEntry::BindingRule(_) => true,
+        };
+        let is_writable =
+            |key: &Key| self.check_writable(&KeyOperation { key: key.clone(), verb: KeyVerb::Delete }).is_ok();
+        self.keys_under(b"").any(|(key, _)| is_writable(key))
             || self.services().any(|service| self.service_on(&service.node, SERVER_SERVICE).is_none())
-            || self.config_entries().next().is_some()
+            || self.config_entries().next().is_some() && !self.has_read_only_config()
             || self.queries().next().is_some()
             || self.documents().next().is_some()
-            || self.policies().any(|policy| built_in_policy_name(policy.id).is_none() && policy.id != OPEN_POLICY)
-            || self.roles().next().is_some()
-            || self.auth_methods().next().is_some()
-            || !self.tokens().all(|token| is_needed(token))
+            || self.acl.iter().any(|entry| is_own(&entry))
     }
 
     /// Removes the tokens that were deleted here, unless they are to be revived.
@@ -71,10 +75,15 @@ impl State {
         };
         let lacking = self.tokens().filter(|it| acl.tokens.get(&it.accessor).is_none() && !was_imported(&it.accessor));
         let lacking = Vec::from_iter(lacking.filter(is_access).map(|token| token.accessor));
-        // These stay as they are now, even if the archive has them.
+        // These stay as they are now, even if the archive has them. An update may have taken permissions away.
+        let was_updated = |now: &&Arc<Token>| {
+            acl.tokens.get(&now.accessor).is_some_and(|saved| saved.stamp.modified < now.stamp.modified)
+        };
+        let updated = self.tokens().filter(|_| !is_foreign && !replacement.revives_tokens).filter(was_updated);
+        let updated = Vec::from_iter(updated.map(|token| token.accessor));
         let of_nodes = self.roster.iter().flat_map(|roster| roster.nodes.values().map(|node| node.id));
         let of_author = if let Author::Token(accessor) = author { Some(accessor) } else { None };
-        for accessor in lacking.into_iter().chain(of_nodes).chain(of_author) {
+        for accessor in lacking.into_iter().chain(updated).chain(of_nodes).chain(of_author) {
             carry_over(&AclId::Token(accessor), &self.acl, acl);
         }
         if self.roster.is_some() {

@@ -1,5 +1,6 @@
 //! Takes back a change to a token, a policy, a role or a binding rule.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Outcome;
@@ -50,13 +51,25 @@ impl State {
         if let (AclEntry::Token(token), Some(secret)) = (&mut entry, self.acl.deleted.secrets.get(&index)) {
             Arc::make_mut(token).secret = secret.clone();
         }
-        self.create_acl(entry, effects)?;
+        let created = entry.stamp().created;
+        let mut entry = self.create_acl(entry, effects)?;
+        // It is the same entry as before, also to the undo of an earlier change.
+        entry.stamp_mut().created = created;
+        Arc::make_mut(&mut self.acl).put(entry);
         linked_from.iter().for_each(|holder| self.link_again(holder, &id, index, effects));
+        for (target, lost_at) in
+            self.history.iter().flat_map(|history| missed_links(history, &id, index)).collect::<Vec<_>>()
+        {
+            self.link_again(&id, &target, lost_at, effects);
+        }
         Ok(())
     }
 
     /// Gives a token or a role the link back that it lost at an index, unless it is a different one by now.
     fn link_again(&mut self, holder: &AclId, target: &AclId, lost_at: Index, effects: &mut Effects) {
+        if self.acl.get(target).is_none() || self.acl.is_linked(holder, target) {
+            return;
+        }
         let Some(mut entry) = self.acl.get(holder).filter(|entry| entry.stamp().created < lost_at) else { return };
         match (target, entry.grants_mut()) {
             (AclId::Policy(id), Some(grants)) => grants.policies.push(Link::to(*id)),
@@ -68,6 +81,22 @@ impl State {
         Arc::make_mut(&mut self.acl).put(entry);
         touch(holder, effects);
     }
+}
+
+/// The policies and roles that an entry lost before it was deleted at an index, and that came back while it was gone.
+/// Each has the index at which it was lost.
+fn missed_links(history: &History, holder: &AclId, deleted_at: Index) -> Vec<(AclId, Index)> {
+    let mut returned = BTreeSet::new();
+    let mut missed = Vec::new();
+    for entry in history.newest_first(Log::Acl) {
+        let Some(Event::Acl { id, action, before, .. }) = entry.what.event() else { continue };
+        if entry.index > deleted_at && *action == Action::Created {
+            returned.insert(id);
+        } else if entry.index < deleted_at && returned.remove(id) && before.linked_from.contains(holder) {
+            missed.push((id.clone(), entry.index));
+        }
+    }
+    missed
 }
 
 /// Whether an ACL entry is as a change left it, whatever happened in between.

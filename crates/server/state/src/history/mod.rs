@@ -32,9 +32,6 @@ pub use self::settings::{InvalidSettings, Settings, SettingsChange};
 pub use self::undo::{AclUndoPlan, Conflict, Undo, UndoError, UndoPlan, UndoStep};
 use crate::{Index, Key};
 
-/// On a small disk, the last large change may be this many times as large as all logs together. It is part of the format.
-pub const LARGE_PER_DISK_LIMIT: u64 = 2;
-
 /// What can be done with the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
@@ -45,7 +42,7 @@ pub enum Operation {
     /// Like [`Self::TakeBack`], by the rules of release 0.1.3. Nothing proposes it any more, but logs have it.
     Undo(Undo, usize),
     /// Take back a change to keys, if this many of them can still be taken back. Exists since format 22, like the next
-    /// three.
+    /// four.
     TakeBack(Undo, usize),
     /// Take back all later changes to keys, if this many of them can still be taken back.
     Revert(Undo, usize),
@@ -53,6 +50,8 @@ pub enum Operation {
     TakeBackAcl(Index),
     /// Keep no more bytes than this, because the disk is small; `None` lifts that limit.
     FitDisk(Option<u64>),
+    /// Forget the last large change, because the disk is full.
+    ForgetLarge,
     /// Record something that the state doesn't see, such as an election.
     Note(Event),
     /// Do nothing. Like every command, it moves the clock, which expires old changes.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::large::Large;
 use super::queue::Verdict;
-use super::{Author, Entry, Event, Gap, History, KeyChange, LARGE_PER_DISK_LIMIT, Log, Settings, SettingsChange, What};
+use super::{Author, Entry, Event, Gap, History, KeyChange, Log, Settings, SettingsChange, What};
 use crate::{Index, Key};
 
 /// What all entries of one command have in common.
@@ -39,16 +39,16 @@ impl History {
             let bytes_max = self.bytes_max(log);
             self.logs[log as usize].fit(bytes_max, keeps_large.then_some(&mut self.large));
         }
-        // Somebody who deletes keys to make room on a small disk must get it.
-        if self.disk_limit.is_some_and(|limit| self.large.bytes() > limit.saturating_mul(LARGE_PER_DISK_LIMIT)) {
-            self.large = Large::default();
-        }
     }
 
     /// Sets how many bytes the disk has room for, and makes do with them.
     pub(crate) fn fit_disk(&mut self, limit: Option<u64>) {
         self.disk_limit = limit;
         self.fit(true);
+    }
+
+    pub(crate) fn forget_large(&mut self) {
+        self.large = Large::default();
     }
 
     /// Frees what a lower size no longer allows. That includes the last large change, if it is larger still.

@@ -89,6 +89,11 @@ impl Acl {
         self.dependents.get(&folded(id)).into_iter().flat_map(Set::keys)
     }
 
+    /// Whether one entry refers to another.
+    pub(crate) fn is_linked(&self, from: &AclId, to: &AclId) -> bool {
+        self.dependents.get(&folded(to)).is_some_and(|dependents| dependents.get(from).is_some())
+    }
+
     /// The global tokens that an auth method has issued; none for any other entry.
     pub(crate) fn global_tokens_of(&self, id: &AclId) -> Vec<Arc<Token>> {
         Vec::from_iter(self.tokens_of(id).into_iter().filter(|token| !token.is_local))

@@ -8,7 +8,7 @@ use super::Index;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replacement {
     pub source: RestoreSource,
-    /// Whether tokens come back although they were deleted.
+    /// Whether tokens come back as they were, although they were deleted or updated.
     pub revives_tokens: bool,
     /// The policies that agents or operators may depend on. A token that has one stays, even if the source lacks it.
     /// The leader names them, because the state doesn't read rules.

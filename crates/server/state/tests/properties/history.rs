@@ -409,7 +409,7 @@ fn only_the_last_deletion_that_is_too_large_is_kept_and_it_pushes_out_nothing() 
     });
     assert_eq!(plan_last(&world, first), Err(history::UndoError::TooLarge("b/".into(), 2)));
     assert_eq!([plan_last(&world, last), plan_last(&world, earlier)], [Ok(2), Ok(1)]);
-    world.apply(Operation::History(history::Operation::FitDisk(Some(300_000)).into()));
+    world.apply(Operation::History(history::Operation::ForgetLarge.into()));
     assert_eq!(world.state.history().unwrap().large_bytes(), 0);
 }
 

@@ -1,7 +1,7 @@
 //! A semaphore. The holders of its slots are listed in one key, which is changed only by check-and-set.
 //!
 //! A holder whose session has ended keeps its slot for the lock delay, which the servers put on its own key. If the
-//! list is deleted, they put one on that.
+//! list is deleted or restored, they put one on that.
 
 use std::collections::BTreeMap;
 
@@ -20,6 +20,13 @@ struct Slots {
     /// By session.
     #[serde(default)]
     holders: BTreeMap<String, bool>,
+}
+
+impl Slots {
+    fn to_json(&self) -> Vec<u8> {
+        // This can't fail: the keys of the map are strings.
+        serde_json::to_vec(self).unwrap_or_default()
+    }
 }
 
 fn slots(pair: &KvPair<'_>) -> Option<Slots> {
@@ -47,25 +54,29 @@ pub(super) async fn acquire(holding: &Holding<'_>) -> Result<(), HoldingError> {
             continue;
         }
         slots.holders.insert(holding.session.to_owned(), true);
-        if put(holding, &slots, modify_index).await? {
+        if take_slot(holding, &slots, modify_index).await? {
             return Ok(());
         }
         index = 0;
     }
 }
 
-/// Creates the list of holders, and returns whether that worked. Only a lock verb waits for a lock delay, so this locks
-/// the key for a moment.
-async fn create_list(holding: &Holding<'_>, value: Vec<u8>) -> Result<bool, Error> {
+/// Writes the list of holders unless it has changed, and returns whether that worked. Only a lock verb waits for a lock
+/// delay, so this locks the key for a moment.
+async fn take_slot(holding: &Holding<'_>, slots: &Slots, modify_index: u64) -> Result<bool, Error> {
     let step = |verb: &str| TxnKv { verb: verb.to_owned(), key: holding.key.clone(), ..TxnKv::default() };
-    let value = Some(Bytes64(value.into()));
+    let value = Some(Bytes64(slots.to_json().into()));
     let write = |verb| TxnKv {
         value: value.clone(),
         flags: SEMAPHORE_FLAGS,
         session: holding.session.to_owned(),
         ..step(verb)
     };
-    let steps = [step("check-not-exists"), write("lock"), write("unlock")];
+    let unchanged = match modify_index {
+        0 => step("check-not-exists"),
+        index => TxnKv { index, ..step("check-index") },
+    };
+    let steps = [unchanged, write("lock"), write("unlock")];
     let steps = steps.map(|kv| TxnOperation { kv: Some(kv), ..TxnOperation::default() });
     let answer = {
         let _writing = holding.writing.lock().await;
@@ -122,13 +133,8 @@ fn current(holding: &Holding<'_>, pairs: &[KvPair<'_>]) -> Result<(Slots, u64), 
 }
 
 async fn put(holding: &Holding<'_>, slots: &Slots, modify_index: u64) -> Result<bool, Error> {
-    // This can't fail: the keys of the map are strings.
-    let value = serde_json::to_vec(slots).unwrap_or_default();
-    if modify_index == 0 {
-        return create_list(holding, value).await;
-    }
     let write = Write { flags: SEMAPHORE_FLAGS, condition: PutCondition::Cas(modify_index) };
-    holding.put(&holding.key, &value, &write).await
+    holding.put(&holding.key, &slots.to_json(), &write).await
 }
 
 /// Whether the semaphore's key lists this session, and the session lives.

@@ -3,8 +3,9 @@
 
 use std::time::Duration;
 
-use quorate_state::history::{self, Event, LARGE_PER_DISK_LIMIT};
+use quorate_state::history::{self, Event};
 use quorate_state::{FORMAT_OF_ROLLBACKS, Operation};
+use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::{Leader, interval};
@@ -12,6 +13,8 @@ use super::{Leader, interval};
 /// How much longer than their age allows changes may stay in an idle cluster.
 const GRANULARITY: Duration = Duration::from_secs(30);
 
+/// A disk that a new snapshot can relieve is full for a second or two.
+const FULL_MAX: Duration = Duration::from_secs(10);
 /// The history's part of the disk. Two Raft snapshots have it while one replaces the other, beside the data and the log.
 const DISK_DIVISOR: u64 = 8;
 /// The least that the settings allow, too.
@@ -20,13 +23,30 @@ const LIMIT_BYTES_MIN: u64 = 1 << 20;
 pub(super) async fn run(leader: Leader) {
     let elected = Event::Elected { server: leader.local.name().to_owned(), term: leader.term };
     propose(&leader, history::Operation::Note(elected)).await;
+    tokio::join!(tend(&leader), relieve_full_disk(&leader));
+}
+
+async fn tend(leader: &Leader) {
     let mut round = interval(GRANULARITY);
     loop {
         round.tick().await;
-        fit_disk(&leader).await;
+        fit_disk(leader).await;
         let Ok(timestamp) = leader.server.timestamp() else { continue };
         if leader.store.published().has_expired(timestamp.now_ms) {
-            propose(&leader, history::Operation::Expire).await;
+            propose(leader, history::Operation::Expire).await;
+        }
+    }
+}
+
+/// The last large change stays whatever its size, unless that keeps everybody from writing.
+async fn relieve_full_disk(leader: &Leader) {
+    let mut status = leader.server.consensus.status();
+    // An error means that the server has stopped.
+    while status.wait_for(|status| status.disk_full).await.is_ok() {
+        let has_recovered = timeout(FULL_MAX, status.wait_for(|status| !status.disk_full)).await.is_ok();
+        if !has_recovered && leader.store.published().history().is_some_and(|history| history.large_bytes() > 0) {
+            warn!("the disk is full, so the history forgets the last large change; it can't be undone any more");
+            propose(leader, history::Operation::ForgetLarge).await;
         }
     }
 }
@@ -38,8 +58,7 @@ async fn fit_disk(leader: &Leader) {
     let Some(history) = state.history().filter(|_| state.format() >= FORMAT_OF_ROLLBACKS) else { return };
     // A power of two seldom changes.
     let limit = 1 << (room / DISK_DIVISOR).max(LIMIT_BYTES_MIN).ilog2();
-    let wanted = history.settings().bytes_max.max(history.large_bytes().div_ceil(LARGE_PER_DISK_LIMIT));
-    let limit = (limit < wanted).then_some(limit);
+    let limit = (limit < history.settings().bytes_max).then_some(limit);
     if limit != history.disk_limit() {
         match limit {
             Some(bytes) => warn!(bytes, "the disk is small, so the history keeps less than it is set to"),

@@ -34,6 +34,7 @@ pub(super) fn operations() -> Vec<(&'static str, Operation)> {
         ("history-take-back", of_history(history::Operation::TakeBack(undo(), 2))),
         ("history-revert", of_history(history::Operation::Revert(undo(), 2))),
         ("history-take-back-acl", of_history(history::Operation::TakeBackAcl(300))),
+        ("history-forget-large", of_history(history::Operation::ForgetLarge)),
         ("history-fit-disk", of_history(history::Operation::FitDisk(Some(300)))),
     ]
 }
@@ -80,6 +81,7 @@ pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
         cluster: Some(ID),
         kept: vec![REPLACED],
         source: Some(REPLACED),
+        dropped: None,
         differences: vec![Difference { kind: "keys".into(), added: names(1), changed: names(2), removed: names(3) }],
         kept_tokens: names(4),
         deleted_tokens: names(5),

@@ -72,7 +72,7 @@ fn undo() -> Operation {
         .fails(404, "No key, config entry or ACL entry changed at this index.")
         .answers_as(409, JSON, answer::<UndoView>(), "Something is in the way, and nothing was changed.")
         .fails(410, "The change is too old or was too large, or a snapshot was restored since.")
-        .fails(400, "The old config entry is no longer valid beside the others.")
+        .fails(400, "The old config entry or ACL entry is no longer valid beside the others.")
 }
 
 fn revert() -> Operation {
