@@ -232,6 +232,9 @@ pub enum StartError {
     /// The newest snapshot can't be read.
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
+    /// The file in which the server remembers the others can't be read.
+    #[error("{file} can't be read: {reason}; move it aside, and the server votes again once it has caught up")]
+    Witnesses { file: String, reason: String },
     /// No state can be built from the newest snapshot.
     #[error(transparent)]
     Restore(#[from] RestoreError),

@@ -38,6 +38,7 @@ use crate::raft::type_config::{RaftId, RaftLogId, Reply, TypeConfig};
 use crate::stall::Stalls;
 use crate::status::{Follower, Progress, Removal, Role, Status};
 use crate::syncs::RecentSyncs;
+use crate::witnesses::Witnesses;
 
 /// openraft's response to a write.
 type Written = Result<ClientWriteResponse<TypeConfig>, ClientWriteError<TypeConfig>>;
@@ -84,6 +85,7 @@ pub(crate) struct Server {
     #[cfg(feature = "simulator")]
     pub(crate) intentions: crate::intentions::Intentions,
     pub(crate) lost_logs: Arc<LostLogs>,
+    pub(crate) witnesses: Arc<Witnesses>,
     pub(crate) served: ServedMetrics,
     pub(crate) recent_syncs: RecentSyncs,
     pub(crate) snapshot_receiver: Arc<tokio::sync::Mutex<SnapshotReceiver>>,
@@ -217,6 +219,12 @@ impl<A: Application> Consensus<A> {
         self.0.lag.of(self.0.machine.last_applied())
     }
 
+    /// Whether this server runs on an older copy of its directory, and has not caught up yet. Until then it may not
+    /// vote.
+    pub fn went_back(&self) -> bool {
+        self.0.witnesses.went_back()
+    }
+
     /// The median time of the log's recent syncs; `None` if there were too few.
     pub fn sync_time(&self) -> Option<Duration> {
         self.0.recent_syncs.median()
@@ -252,6 +260,9 @@ impl<A: Application> Consensus<A> {
     pub async fn shutdown(&self) {
         let server = &self.0;
         let was_stopped = server.stop.send_replace(true);
+        if server.check_running().is_ok() {
+            server.renew_before_stop().await;
+        }
         if let Err(ended) = server.raft.try_shutdown().await {
             tracing::warn!("consensus had already stopped: {ended}");
         }

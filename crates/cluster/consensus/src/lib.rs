@@ -9,6 +9,7 @@ mod epoch;
 mod error;
 #[cfg(test)]
 mod frozen;
+mod generations;
 mod handle;
 #[cfg(feature = "simulator")]
 mod inspect;
@@ -38,6 +39,7 @@ mod transfer;
 mod transport;
 mod watchdog;
 pub mod wire;
+mod witnesses;
 
 pub use application::{
     APPLY_BATCH_MAX, Application, Commands, REMEDY as LOST_DATA_REMEDY, RestoreError, SNAPSHOT_RECORD_BYTES_MAX,
@@ -51,8 +53,9 @@ pub use handle::{Applied, Consensus};
 pub use membership::MembershipChange;
 pub use promise::PROMISE_MS_MIN;
 pub use protocol::{
-    AppendEntries, AppendReply, Command, Entry, LogId, Member, Membership, NodeId, Payload, Rpc, RpcReply,
-    SnapshotChunk, SnapshotIdentity, SnapshotReply, TransferLeader, TransferReply, Vote, VoteReply, VoteRequest,
+    AppendEntries, AppendReply, Command, Entry, Generations, LogId, Member, Membership, NodeId, Payload, Position, Rpc,
+    RpcReply, SnapshotChunk, SnapshotIdentity, SnapshotReply, TransferLeader, TransferReply, Vote, VoteReply,
+    VoteRequest,
 };
 pub use stall::Stall;
 pub use status::{Follower, Progress, Role, Status};

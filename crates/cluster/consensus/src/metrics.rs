@@ -167,7 +167,7 @@ impl ServedMetrics {
             Rpc::Heartbeat(_) => Some(&self.heartbeat),
             Rpc::InstallSnapshot(_) => Some(&self.snapshot),
             Rpc::Vote(_) | Rpc::PreVote(_) | Rpc::EarlyPreVote(_) => Some(&self.vote),
-            Rpc::TransferLeader(_) | Rpc::CheckMembership { .. } => None,
+            Rpc::TransferLeader(_) | Rpc::CheckMembership { .. } | Rpc::Compare { .. } => None,
         }
     }
 }

@@ -176,6 +176,12 @@ pub enum Rpc {
         /// The entry that set the newest membership that the sender knows.
         known: Option<LogId>,
     },
+    /// Compares what the two servers remember of each other, to find out whether one of them went back in time.
+    Compare {
+        generations: Generations,
+        /// Whether the receiver should first raise its own generation, and save both.
+        renew: bool,
+    },
 }
 
 /// The answer to an [`Rpc`], of the same kind.
@@ -200,6 +206,28 @@ pub enum RpcReply {
         /// The committed entry that removed the sender, if it was removed after the membership it knows.
         removed_at: Option<LogId>,
     },
+    /// Answers [`Rpc::Compare`].
+    Compare { generations: Generations, position: Position },
+}
+
+/// What a server knows about itself and one other server. See [`Rpc::Compare`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Generations {
+    /// Its own generation for the other server. It is durable, and only grows.
+    pub own: u64,
+    /// The highest generation that it has heard from the other server.
+    pub heard: u64,
+}
+
+/// How far a server has come. See [`Rpc::Compare`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Position {
+    /// The newest term that it knows of.
+    pub term: u64,
+    /// The last entry of its log.
+    pub last_log: Option<LogId>,
+    /// Its newest membership, joined with the previous one until it is committed.
+    pub members: Membership,
 }
 
 /// See [`Rpc::Vote`].

@@ -47,8 +47,7 @@ pub(crate) async fn listen(server: Weak<Server>, heartbeat: Duration, mut stop: 
         match leading {
             Some((term, acked)) => server.listen_to_followers(term, silence.count((Some(term), acked, None))).await,
             None => {
-                let may_run_now =
-                    !server.is_removed() && !server.awaits_first_leader() && server.stalls.own().is_none();
+                let may_run_now = server.is_fit_to_lead() && !server.awaits_first_leader();
                 // Each call wakes openraft.
                 if may_run.replace(may_run_now) != Some(may_run_now) {
                     server.raft.runtime_config().elect(may_run_now);

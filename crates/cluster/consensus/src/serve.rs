@@ -45,7 +45,7 @@ impl Server {
             Rpc::Heartbeat(request) | Rpc::AppendEntries(request) => request.vote.node,
             Rpc::InstallSnapshot(chunk) => chunk.vote.node,
             Rpc::TransferLeader(request) => request.from.node,
-            Rpc::CheckMembership { .. } => from,
+            Rpc::CheckMembership { .. } | Rpc::Compare { .. } => from,
         };
         if sender != from {
             return Err(malformed("the request names a different sender than the server that sent it"));
@@ -64,7 +64,9 @@ impl Server {
             self.check_while_stalled(&rpc)?;
         }
         match rpc {
-            Rpc::Vote(request) if self.abstains(&request) => Ok(RpcReply::Vote(self.refusal())),
+            Rpc::Vote(request) if self.abstains(&request) || !self.witnesses.accept_election(&request) => {
+                Ok(RpcReply::Vote(self.refusal()))
+            }
             Rpc::PreVote(request) if self.abstains(&request) => Ok(RpcReply::PreVote(self.refusal())),
             Rpc::EarlyPreVote(request) if self.abstains(&request) => Ok(RpcReply::EarlyPreVote(self.refusal())),
             Rpc::Vote(request) => self.serve_vote(request).await.map(RpcReply::Vote),
@@ -90,6 +92,7 @@ impl Server {
             Rpc::CheckMembership { known } => {
                 Ok(RpcReply::CheckMembership { removed_at: self.removed_at(from, known) })
             }
+            Rpc::Compare { generations, renew } => Ok(self.serve_compare(from, generations, renew).await),
         }
     }
 
@@ -99,7 +102,7 @@ impl Server {
             Rpc::Heartbeat(request) | Rpc::AppendEntries(request) => Some(request.vote),
             Rpc::InstallSnapshot(chunk) => Some(chunk.vote),
             Rpc::Vote(_) | Rpc::PreVote(_) | Rpc::EarlyPreVote(_) | Rpc::TransferLeader(_) => None,
-            Rpc::CheckMembership { .. } => return Ok(()),
+            Rpc::CheckMembership { .. } | Rpc::Compare { .. } => return Ok(()),
         };
         if let Some(leader) = leader.filter(|leader| leader.committed && leader.term >= self.current_vote().term) {
             self.promise.renew(leader.node);
@@ -157,7 +160,8 @@ impl Server {
     fn abstains(&self, request: &VoteRequest) -> bool {
         let is_bootstrap = request.last_log.is_none_or(|last| last.index == 0);
         let has_nothing = self.log.summary().last.is_none();
-        self.config.is_id_fixed && (has_nothing && !is_bootstrap || request.last_log < self.lag.awaited())
+        let was_emptied = has_nothing && !is_bootstrap || request.last_log < self.lag.awaited();
+        self.config.is_id_fixed && was_emptied || !self.witnesses.accept_log(request.last_log)
     }
 
     fn refusal(&self) -> VoteReply {

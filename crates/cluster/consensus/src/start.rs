@@ -15,6 +15,7 @@ use crate::application::{Application, RestoreError};
 use crate::candidates::Candidates;
 use crate::config::Config;
 use crate::error::{LogError, StartError};
+use crate::generations::keep_in_touch;
 use crate::handle::{Consensus, Server};
 use crate::lag::Lag;
 use crate::log::{Log, LogConfig, LogSummary};
@@ -38,6 +39,7 @@ use crate::status::{Removal, Status};
 use crate::succession::replace_lost_leaders;
 use crate::transport::{BoxFuture, Transport};
 use crate::watchdog;
+use crate::witnesses::Witnesses;
 
 /// The name of the lock file.
 const LOCK_NAME: &str = "lock";
@@ -81,6 +83,7 @@ async fn start_on(
     let lock = lock(&host, &config.directory)?;
     let metrics = Metrics::new(&config.metrics);
     let recent_syncs = metrics.log.recent_syncs.clone();
+    let witnesses = Arc::new(Witnesses::open(host.disk.clone(), &config.directory)?);
     let (log, machine) = read_directory(&config, &host, application, &metrics).await?;
     let vote = log.summary().vote;
     let (reporter, status) = watch::channel(Status::default());
@@ -88,7 +91,8 @@ async fn start_on(
     let others = Others { transport, status: status.clone(), rpc_timeout };
     let lost_logs = Arc::new(LostLogs::default());
     let stalls = Arc::new(Stalls::default());
-    let raft = start_raft(&config, &host, (others.clone(), lost_logs.clone(), stalls.clone()), &log, &machine).await?;
+    let shared = (others.clone(), lost_logs.clone(), stalls.clone(), witnesses.clone());
+    let raft = start_raft(&config, &host, shared, &log, &machine).await?;
 
     let forgotten = vote.filter(|vote| vote.committed && vote.node != config.id).map(|vote| vote.node);
     let promise = Arc::new(Promise::new(Duration::from_millis(config.election_ms_min), forgotten));
@@ -131,6 +135,7 @@ async fn start_on(
         #[cfg(feature = "simulator")]
         intentions: Default::default(),
         lost_logs,
+        witnesses,
         served,
         recent_syncs,
         snapshot_receiver,
@@ -166,11 +171,12 @@ async fn read_directory(
     Ok((log, machine))
 }
 
-/// Starts the tasks that notice when the other servers are gone, or this one is stalled.
+/// Starts the tasks that notice when the other servers are gone, or this one is stalled or went back in time.
 fn watch_cluster(server: &Arc<Server>) {
     let heartbeat = Duration::from_millis(server.config.heartbeat_ms);
     server.host.spawn(replace_lost_leaders(Arc::downgrade(server), server.stop.subscribe()));
     server.host.spawn(hold_first_election(Arc::downgrade(server), server.stop.subscribe()));
+    server.host.spawn(keep_in_touch(Arc::downgrade(server), server.stop.subscribe()));
     server.host.spawn(pulse::listen(Arc::downgrade(server), heartbeat, server.stop.subscribe()));
     server.host.spawn(watchdog::watch(Arc::downgrade(server), heartbeat, server.stop.subscribe()));
 }
@@ -179,7 +185,7 @@ fn watch_cluster(server: &Arc<Server>) {
 async fn start_raft(
     config: &Config,
     host: &Host,
-    (others, lost_logs, stalls): (Others, Arc<LostLogs>, Arc<Stalls>),
+    (others, lost_logs, stalls, witnesses): (Others, Arc<LostLogs>, Arc<Stalls>, Arc<Witnesses>),
     log: &Log,
     machine: &Arc<Machine>,
 ) -> Result<Raft, StartError> {
@@ -187,8 +193,16 @@ async fn start_raft(
     let applied = machine.applied().subscribe();
     let host_for_files = host.clone();
     let metrics = config.metrics.clone();
-    let network =
-        NetworkFactory { host: host_for_files, others, lost_logs, stalls, applied, snapshot_chunk_bytes, metrics };
+    let network = NetworkFactory {
+        host: host_for_files,
+        others,
+        lost_logs,
+        stalls,
+        witnesses,
+        applied,
+        snapshot_chunk_bytes,
+        metrics,
+    };
     let mut storage = LogStorage::new(host.clone(), log.clone(), config.replication_bytes_max);
     let state_machine = StateMachine::new(machine.clone());
     let mut raft_config = raft_config(config)?;

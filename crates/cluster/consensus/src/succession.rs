@@ -60,8 +60,7 @@ impl Server {
         let deadline = Instant::now() + Duration::from_millis(self.config.election_ms_max);
         let (alive, follows) = loop {
             let alive = !self.promise.run_out(id).await;
-            let may_run =
-                self.status.borrow().members.is_voter(id) && !self.is_removed() && self.stalls.own().is_none();
+            let may_run = self.status.borrow().members.is_voter(id) && self.is_fit_to_lead();
             let follows = may_run && self.current_vote() == leader;
             if alive || !follows || Instant::now() > deadline {
                 break (alive, follows);
@@ -82,6 +81,11 @@ impl Server {
                 "the leader was reported gone, but too few other voters agree; an election follows if it stays silent"
             );
         }
+    }
+
+    /// Whether nothing about this server itself speaks against running for leader.
+    pub(crate) fn is_fit_to_lead(&self) -> bool {
+        !self.is_removed() && self.stalls.own().is_none() && self.witnesses.accept_log(self.log.summary().last)
     }
 
     /// Asks the other voters whether they would vote for this server. Returns whether a majority would.

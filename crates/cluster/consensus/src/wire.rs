@@ -9,8 +9,8 @@ use bytes::Bytes;
 use crate::codec::{self, Reader, put_text, put_u32, put_u64};
 use crate::error::RpcError;
 use crate::protocol::{
-    AppendEntries, AppendReply, Entry, LogId, Payload, Rpc, RpcReply, SnapshotChunk, SnapshotIdentity, SnapshotReply,
-    TransferLeader, TransferReply, Vote, VoteReply, VoteRequest,
+    AppendEntries, AppendReply, Entry, Generations, LogId, Payload, Position, Rpc, RpcReply, SnapshotChunk,
+    SnapshotIdentity, SnapshotReply, TransferLeader, TransferReply, Vote, VoteReply, VoteRequest,
 };
 
 /// The version of all messages.
@@ -63,6 +63,11 @@ pub fn encode_request(request: &Rpc) -> Bytes {
             out.push(8);
             codec::put_log_id(&mut out, *known);
         }
+        Rpc::Compare { generations, renew } => {
+            out.push(9);
+            put_generations(&mut out, *generations);
+            out.push(*renew as u8);
+        }
     }
     out.into()
 }
@@ -96,6 +101,7 @@ pub fn decode_request(bytes: &Bytes) -> Result<Rpc, Malformed> {
                 })
             }
             8 => Rpc::CheckMembership { known: codec::log_id(reader)? },
+            9 => Rpc::Compare { generations: generations(reader)?, renew: flag(reader)? },
             _ => return None,
         })
     })
@@ -126,6 +132,13 @@ pub fn encode_reply(reply: &Result<RpcReply, RpcError>) -> Bytes {
         Ok(RpcReply::CheckMembership { removed_at }) => {
             out.push(8);
             codec::put_log_id(&mut out, *removed_at);
+        }
+        Ok(RpcReply::Compare { generations, position: Position { term, last_log, members } }) => {
+            out.push(9);
+            put_generations(&mut out, *generations);
+            put_u64(&mut out, *term);
+            codec::put_log_id(&mut out, *last_log);
+            codec::put_membership(&mut out, members);
         }
         Err(RpcError::DiskFull) => out.push(64),
         Err(RpcError::Storage { reason }) => {
@@ -162,6 +175,14 @@ pub fn decode_reply(bytes: &Bytes) -> Result<Result<RpcReply, RpcError>, Malform
                 true => TransferReply::Refused(reader.text()?),
             }),
             8 => RpcReply::CheckMembership { removed_at: codec::log_id(reader)? },
+            9 => RpcReply::Compare {
+                generations: generations(reader)?,
+                position: Position {
+                    term: reader.u64()?,
+                    last_log: codec::log_id(reader)?,
+                    members: codec::membership(reader)?,
+                },
+            },
             64 => return Some(Err(RpcError::DiskFull)),
             65 => return Some(Err(RpcError::Storage { reason: reader.text()? })),
             66 => return Some(Err(RpcError::Malformed(reader.text()?))),
@@ -199,6 +220,15 @@ fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
 fn shared(reader: &mut Reader<'_>, all: &Bytes) -> Option<Bytes> {
     let length = reader.u32()? as usize;
     Some(all.slice_ref(reader.take(length)?))
+}
+
+fn put_generations(out: &mut Vec<u8>, generations: Generations) {
+    put_u64(out, generations.own);
+    put_u64(out, generations.heard);
+}
+
+fn generations(reader: &mut Reader<'_>) -> Option<Generations> {
+    Some(Generations { own: reader.u64()?, heard: reader.u64()? })
 }
 
 fn put_vote(out: &mut Vec<u8>, vote: Vote) {

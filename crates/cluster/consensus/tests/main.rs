@@ -8,3 +8,4 @@ mod full_disk;
 mod membership;
 mod slow_disk;
 mod support;
+mod went_back;

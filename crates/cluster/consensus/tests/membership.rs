@@ -14,7 +14,7 @@ const fn ms(ms: u64) -> Duration {
 }
 
 /// Makes a change at whoever leads, as soon as it is allowed.
-async fn change(cluster: &Cluster, change: MembershipChange) {
+pub(crate) async fn change(cluster: &Cluster, change: MembershipChange) {
     let made = async {
         loop {
             let leader = cluster.leader().await;

@@ -190,6 +190,11 @@ impl Log {
         self.shared.state().failed.clone()
     }
 
+    /// The position that the writer's [sample](Self::sample) has once all that is in the log now is written.
+    pub(crate) fn jobs_submitted(&self) -> u64 {
+        self.shared.state().jobs_submitted
+    }
+
     /// The writer's progress.
     pub(crate) fn sample(&self) -> Sample {
         let state = self.shared.state();

@@ -32,6 +32,7 @@ use crate::raft::type_config::{RaftId, RaftSnapshot, RaftVote, TypeConfig};
 use crate::snapshot::SnapshotFile;
 use crate::stall::Stalls;
 use crate::status::Role;
+use crate::witnesses::Witnesses;
 
 /// How often one heartbeat is sent. That covers the silence after which a leader steps down.
 const HEARTBEAT_COPIES_MAX: u32 = 4;
@@ -69,6 +70,7 @@ pub(crate) struct NetworkFactory {
     pub(crate) others: Others,
     pub(crate) lost_logs: Arc<LostLogs>,
     pub(crate) stalls: Arc<Stalls>,
+    pub(crate) witnesses: Arc<Witnesses>,
     /// The last entry that this server has applied.
     pub(crate) applied: watch::Receiver<Option<LogId>>,
     /// See `Config::snapshot_chunk_bytes`.
@@ -128,11 +130,7 @@ impl Network {
         if let (Some(times), Ok(_)) = (times, &answer) {
             times.record_duration(started.elapsed());
         }
-        answer.map_err(|error| match error {
-            // A refusal does not answer the question. A server with a full disk is as good as unreachable for a while.
-            TransportError::Unreachable(_) | TransportError::Refused(_) => Unreachable::new(&error).into(),
-            TransportError::Failed(_) | TransportError::Unanswered(_) => NetworkError::new(&error).into(),
-        })
+        answer.map_err(call_error)
     }
 
     /// Sends a heartbeat. openraft sends no further one until this ends, so one that may be lost is repeated before the
@@ -252,6 +250,14 @@ enum ChunkError {
     Call(CallError),
 }
 
+fn call_error(error: TransportError) -> CallError {
+    match error {
+        // A refusal does not answer the question. A server with a full disk is as good as unreachable for a while.
+        TransportError::Unreachable(_) | TransportError::Refused(_) => Unreachable::new(&error).into(),
+        TransportError::Failed(_) | TransportError::Unanswered(_) => NetworkError::new(&error).into(),
+    }
+}
+
 fn wrong_reply() -> CallError {
     NetworkError::from_string("the answer does not match the request").into()
 }
@@ -283,12 +289,20 @@ impl RaftNetworkV2<TypeConfig> for Network {
         Ok(result)
     }
 
+    /// The two servers first compare generations, so that each knows whether the other has seen it go further.
     async fn vote(
         &mut self,
         rpc: VoteRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, CallError> {
-        match self.call(Rpc::Vote(convert::vote_request(rpc))).await? {
+        let NetworkFactory { witnesses, others, .. } = &self.shared;
+        witnesses.compare(others, (self.target, &self.member), false).await.map_err(call_error)?;
+        let request = convert::vote_request(rpc);
+        match self.call(Rpc::Vote(request.clone())).await? {
+            // openraft has counted this server's own vote, so no other may be added to it.
+            RpcReply::Vote(reply) if reply.granted && !witnesses.accept_election(&request) => {
+                Err(Unreachable::from_string("this server went back in time").into())
+            }
             RpcReply::Vote(reply) => Ok(convert::raft_vote_reply(reply)),
             _ => Err(wrong_reply()),
         }

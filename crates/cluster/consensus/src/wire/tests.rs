@@ -1,5 +1,6 @@
 //! Every message is read back, damage is refused, and version 1 never changes: while a cluster is upgraded, servers of
 //! two releases talk to each other. `fixtures/messages/v1.txt` has one message a line, as version 1 writes it.
+//! `v1-compare.txt` has the kind that was added after release 0.1.3.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -22,14 +23,17 @@ fn vote() -> Vote {
     Vote { term: 3, node: node(1), committed: true }
 }
 
-fn requests() -> Vec<(&'static str, Rpc)> {
-    let request = VoteRequest { vote: vote(), last_log: Some(id(7)), leadership_transfer: true };
-    let members = Membership {
+fn members() -> Membership {
+    Membership {
         voters: vec![[node(1)].into()],
         members: [(node(1), Member { name: "a".to_owned(), address: "10.0.0.1:8300".to_owned() })].into(),
-    };
+    }
+}
+
+fn requests() -> Vec<(&'static str, Rpc)> {
+    let request = VoteRequest { vote: vote(), last_log: Some(id(7)), leadership_transfer: true };
     let payloads =
-        [Payload::Blank, Payload::Command(Bytes::from_static(b"a command").into()), Payload::Membership(members)];
+        [Payload::Blank, Payload::Command(Bytes::from_static(b"a command").into()), Payload::Membership(members())];
     let entries = payloads.into_iter().zip(8..).map(|(payload, index)| Entry { id: id(index), payload }).collect();
     let append = AppendEntries { vote: vote(), previous: Some(id(7)), entries, committed: None };
     let heartbeat = AppendEntries { vote: vote(), previous: None, entries: Vec::new(), committed: Some(id(7)) };
@@ -46,12 +50,14 @@ fn requests() -> Vec<(&'static str, Rpc)> {
         ("transfer-leader", Rpc::TransferLeader(transfer.clone())),
         ("resign", Rpc::TransferLeader(TransferLeader { to: None, last_log: None, ..transfer })),
         ("check-membership", Rpc::CheckMembership { known: Some(id(7)) }),
+        ("compare", Rpc::Compare { generations: Generations { own: 5, heard: 6 }, renew: true }),
     ]
 }
 
 fn replies() -> Vec<(&'static str, Result<RpcReply, RpcError>)> {
     let reply = VoteReply { vote: vote(), granted: true, last_log: Some(id(7)) };
     let reason = || "why".to_owned();
+    let position = Position { term: 3, last_log: Some(id(7)), members: members() };
     vec![
         ("vote", Ok(RpcReply::Vote(reply.clone()))),
         ("pre-vote", Ok(RpcReply::PreVote(VoteReply { granted: false, last_log: None, ..reply.clone() }))),
@@ -65,6 +71,7 @@ fn replies() -> Vec<(&'static str, Result<RpcReply, RpcError>)> {
         ("transfer-leader-accepted", Ok(RpcReply::TransferLeader(TransferReply::Accepted))),
         ("transfer-leader-refused", Ok(RpcReply::TransferLeader(TransferReply::Refused(reason())))),
         ("check-membership", Ok(RpcReply::CheckMembership { removed_at: Some(id(7)) })),
+        ("compare", Ok(RpcReply::Compare { generations: Generations { own: 6, heard: 5 }, position })),
         ("disk-full", Err(RpcError::DiskFull)),
         ("storage", Err(RpcError::Storage { reason: reason() })),
         ("malformed", Err(RpcError::Malformed(reason()))),
@@ -94,13 +101,16 @@ fn messages() -> Vec<(String, Bytes, IsRefused)> {
 
 #[test]
 fn messages_are_written_as_before() {
-    let mut text = String::new();
-    for (name, bytes, _) in messages() {
-        write!(text, "{name} ").unwrap();
-        bytes.iter().for_each(|byte| write!(text, "{byte:02x}").unwrap());
-        text.push('\n');
+    let (added, first): (Vec<_>, Vec<_>) = messages().into_iter().partition(|(name, ..)| name.ends_with("compare"));
+    for (file, messages) in [("v1.txt", first), ("v1-compare.txt", added)] {
+        let mut text = String::new();
+        for (name, bytes, _) in messages {
+            write!(text, "{name} ").unwrap();
+            bytes.iter().for_each(|byte| write!(text, "{byte:02x}").unwrap());
+            text.push('\n');
+        }
+        frozen(&Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/messages").join(file), text.as_bytes());
     }
-    frozen(&Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/messages/v1.txt"), text.as_bytes());
 }
 
 #[test]
@@ -134,7 +144,7 @@ fn what_would_stop_raft_is_refused() {
 
 proptest! {
     #[test]
-    fn no_bytes_cause_a_panic(mut bytes in proptest::collection::vec(any::<u8>(), 2..200), kind in 0..9u8) {
+    fn no_bytes_cause_a_panic(mut bytes in proptest::collection::vec(any::<u8>(), 2..200), kind in 0..10u8) {
         (bytes[0], bytes[1]) = (VERSION, kind);
         let bytes = Bytes::from(bytes);
         let _ = decode_request(&bytes);

@@ -131,6 +131,8 @@ struct NetInner {
     /// How long a message takes.
     latency: Duration,
     snapshot_chunks: usize,
+    /// A server that stands for release 0.1.3, which doesn't know [`Rpc::Compare`].
+    old: Option<NodeId>,
     /// Where each server was last called.
     addresses: BTreeMap<NodeId, String>,
 }
@@ -161,6 +163,10 @@ impl Net {
 
     pub(crate) fn duplicate(&self) {
         self.inner().duplicate = true;
+    }
+
+    pub(crate) fn forbid_comparing(&self, old: NodeId) {
+        self.inner().old = Some(old);
     }
 
     pub(crate) fn set_latency(&self, latency: Duration) {
@@ -202,6 +208,9 @@ impl Transport for Port {
         net.inner().addresses.insert(to, member.address.clone());
         Box::pin(async move {
             net.travel(from, to).await;
+            if matches!(rpc, Rpc::Compare { .. }) && [Some(from), Some(to)].contains(&net.inner().old) {
+                return Err(TransportError::Refused(RpcError::Malformed("an unknown kind".to_owned())));
+            }
             let (server, duplicate) = {
                 let mut inner = net.inner();
                 inner.snapshot_chunks += usize::from(matches!(rpc, Rpc::InstallSnapshot(_)));

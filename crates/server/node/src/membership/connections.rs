@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_base::Host;
-use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcReply, Transport, TransportError, wire};
-use quorate_peer::Refusal::Unanswered;
+use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcError, RpcReply, Transport, TransportError, wire};
+use quorate_peer::Refusal::{Refused, Unanswered};
 use quorate_peer::{Call, CallError, Endpoint, Outcome, Target};
 use quorate_protocol::{Refusal, Reply};
 use quorate_state::{FORMAT_BASELINE, Format};
@@ -123,7 +123,13 @@ impl Transport for Connections {
         let is_urgent = request.len() <= URGENT_BYTES_MAX;
         let call = Call { kind: CONSENSUS, is_urgent, deadline: Instant::now() + self.rpc_timeout, request };
         Box::pin(async move {
-            let reply = endpoint.call(&target, call).await.map_err(|error| failure(&error))?;
+            let reply = endpoint.call(&target, call).await.map_err(|error| match error {
+                // This is how a server answers a kind of message that its release doesn't know.
+                CallError::Refused(Refused(reason)) if reason == wire::Malformed::Damaged.to_string() => {
+                    TransportError::Refused(RpcError::Malformed(reason))
+                }
+                error => failure(&error),
+            })?;
             let reply = wire::decode_reply(&reply).map_err(|error| TransportError::Failed(error.to_string()))?;
             reply.map_err(TransportError::Refused)
         })

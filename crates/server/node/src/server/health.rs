@@ -23,6 +23,9 @@ pub enum Unready {
     /// It takes no part in consensus any more.
     #[error("this server has stopped; its log says why")]
     Stopped,
+    /// It runs on an older copy of its data directory.
+    #[error("this server went back in time, and doesn't vote until it has caught up with all other voters")]
+    WentBack,
     /// It hears from no leader, or leads no majority.
     #[error("this server has lost touch with the majority")]
     OutOfTouch,
@@ -35,14 +38,15 @@ pub enum Unready {
 }
 
 impl Server {
-    /// Why this server can't store or apply entries, if it can't.
+    /// Why this server can't store entries, apply them or vote, if it can't.
     pub(crate) fn failure(&self) -> Option<Unready> {
         let status = self.consensus.status();
         let status = status.borrow();
         match status.stall {
             _ if status.fatal.is_some() => Some(Unready::Stopped),
             Some(stall) => Some(Unready::Stalled(stall)),
-            None => status.disk_full.then_some(Unready::DiskFull),
+            None if status.disk_full => Some(Unready::DiskFull),
+            None => self.consensus.went_back().then_some(Unready::WentBack),
         }
     }
 

@@ -14,7 +14,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// See the module's description.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Condition {
-    /// Whether it can't store or apply entries, or has lost a leader that the others have.
+    /// Whether it can't store entries, apply them or vote, or has lost a leader that the others have.
     is_failing: bool,
     /// The active format, once that is the baseline or a later one.
     format_finalized: Option<Format>,

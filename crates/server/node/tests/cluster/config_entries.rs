@@ -119,16 +119,16 @@ async fn a_secondary_that_never_heard_from_its_primary_does_not_authorize() {
 async fn a_secondary_remembers_that_its_primary_has_no_entries_until_it_has_some() {
     let is_noted = |world: &World| {
         let view = world.node(1).reads().view_now(&Caller::anonymous(), Consistency::STALE);
-        view.expect("a view").empty_primary() == Some("far")
+        view.map(|view| view.empty_primary() == Some("far"))
     };
     let mut world = federation().await;
-    until("it is stored", async || is_noted(&world)).await;
+    until("it is stored", async || is_noted(&world) == Some(true)).await;
     // Without a WAN, it never gets a heartbeat.
     world.restart(1, |config, _| (config.connect, config.primary_datacenter) = (true, Some("far".into()))).await;
     until("it authorizes", async || intentions(&world).await.is_ok()).await;
 
     let world = federation().await;
-    until("it is stored", async || is_noted(&world)).await;
+    until("it is stored", async || is_noted(&world) == Some(true)).await;
     assert_eq!(change(&world, FAR, put("web", "http", None)).await, Ok(true));
-    until("it is forgotten", async || !is_noted(&world)).await;
+    until("it is forgotten", async || is_noted(&world) == Some(false)).await;
 }
