@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use crate::host::Life;
-use crate::machine::{EndedServer, KeptCluster, Machine, Running, empty_disk};
+use crate::machine::{EndedServer, KeptCluster, Machine, OldDisk, Running, empty_disk};
 use crate::roster::Roster;
 use crate::settings;
 
@@ -47,6 +47,8 @@ pub struct Cluster {
     pub(crate) roster: Roster,
     /// What servers knew when they ended.
     pub(crate) ended: Vec<EndedServer>,
+    /// A copy that a server may be started on again.
+    pub(crate) old_disk: Option<OldDisk>,
     /// Its machines: the initial servers, then the servers that join them, then the client agents.
     pub machines: Vec<Machine>,
 }
@@ -71,6 +73,7 @@ impl Cluster {
             network: MemoryNetwork::new(seed),
             roster: Roster::default(),
             ended: Vec::new(),
+            old_disk: None,
             machines: (0..servers + clients).map(|position| Machine::new(seed, position, position < servers)).collect(),
         }
     }
@@ -200,10 +203,11 @@ impl Cluster {
 
     /// Whether the other servers that are running are a majority of every membership that is in force or about to be.
     /// Nobody promises that a cluster survives the loss of half of its voters.
-    fn can_lose(&self, position: usize) -> bool {
+    pub(crate) fn can_lose(&self, position: usize) -> bool {
         let lost = &self.machines[position];
         let running = || self.servers().filter(|server| server.node().is_some());
-        let others = running().map(|server| server.id).filter(|id| *id != lost.id).collect();
+        let intact = running().filter(|server| !server.lacks_its_past());
+        let others = intact.map(|server| server.id).filter(|id| *id != lost.id).collect();
         let mut memberships = running().filter_map(Machine::node).flat_map(Handle::memberships).peekable();
         !lost.is_server || memberships.peek().is_some() && memberships.all(|it| it.is_majority(&others))
     }

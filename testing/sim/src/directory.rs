@@ -28,6 +28,8 @@ pub struct Node {
     pub id: NodeId,
     /// Whether it is a server, and not a client agent.
     pub is_server: bool,
+    /// How often its disk was replaced with an older copy.
+    pub rewinds: u64,
     pub handle: Handle,
     /// The machine that it runs on.
     host: Host,
@@ -43,7 +45,7 @@ impl Directory {
         let node = |machine: &Machine| {
             let handle = machine.node()?.clone();
             let host = machine.life()?.host.clone();
-            Some(Node { id: machine.id, is_server: machine.is_server, handle, host })
+            Some(Node { id: machine.id, is_server: machine.is_server, rewinds: machine.rewinds, handle, host })
         };
         *self.lock() = Known {
             running: cluster.machines.iter().filter_map(node).collect(),

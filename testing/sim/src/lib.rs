@@ -15,6 +15,7 @@ pub mod host;
 pub mod machine;
 pub mod migration;
 pub mod nemesis;
+mod old_disks;
 pub mod properties;
 pub mod roster;
 pub mod run;

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use quorate_base::panics::OrAbort as _;
 use quorate_consensus::{LogId, Membership};
 use quorate_fakes::FaultyDisk;
-use quorate_node::Handle;
+use quorate_node::{Handle, Unready};
 use quorate_protocol::NodeId;
 use quorate_state::{FORMAT_BASELINE, Format};
 use tokio::time::Instant;
@@ -53,12 +53,23 @@ pub struct Machine {
     pub(crate) timeout_factor: u64,
     /// Whether it replaced an earlier machine.
     pub(crate) is_replacement: bool,
+    /// How often its disk was replaced with an older copy.
+    pub(crate) rewinds: u64,
+    /// Whether it has not been ready since the last time.
+    pub(crate) is_rewound: bool,
     /// The cluster that it belongs to.
     pub(crate) cluster: KeptCluster,
     pub(crate) starts: u64,
     /// The newest format that its program can read.
     pub(crate) format_newest: Format,
     pub(crate) running: Option<Running>,
+}
+
+/// A copy of a server's disk.
+pub(crate) struct OldDisk {
+    pub(crate) position: usize,
+    pub(crate) server: NodeId,
+    pub(crate) disk: FaultyDisk,
 }
 
 /// What runs on a machine until it crashes.
@@ -99,6 +110,8 @@ impl Machine {
             thaws_at: None,
             timeout_factor: 1,
             is_replacement: false,
+            rewinds: 0,
+            is_rewound: false,
             cluster: KeptCluster::default(),
             starts: 0,
             format_newest: FORMAT_BASELINE,
@@ -121,13 +134,18 @@ impl Machine {
         self.starts
     }
 
+    /// Whether it runs on an old disk, and can't be counted on yet.
+    pub(crate) fn lacks_its_past(&self) -> bool {
+        self.is_rewound || self.node().is_some_and(|node| node.readiness() == Err(Unready::WentBack))
+    }
+
     /// Whether the node can do its work, as far as the machine is concerned.
     pub fn is_well(&self) -> bool {
         let is_running = self
             .running
             .as_ref()
             .is_some_and(|running| running.life.is_alive() && !running.life.is_frozen() && running.others.is_some());
-        is_running && self.is_disk_sound
+        is_running && self.is_disk_sound && !self.lacks_its_past()
     }
 }
 

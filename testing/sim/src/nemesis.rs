@@ -1,5 +1,5 @@
 //! Injects faults, chosen by the seed: crashes, power failures, partitions, bad weather, failing, full, slow and hung
-//! disks, frozen processes, stepped clocks, and operators who replace machines. At the end it repairs everything.
+//! disks, frozen processes, stepped clocks, and operators who replace machines or start them on old disks. At the end it repairs everything.
 //!
 //! Each run has only some kinds of faults, so that rare ones meet in all combinations. Now and then the nemesis pauses
 //! and lets the current faults persist, because a cluster must make progress with them, too.
@@ -35,6 +35,7 @@ enum Act {
     Stop,
     Leave,
     Replace,
+    RewindDisk,
     Rest,
     RepairDisk,
     Mend,
@@ -60,6 +61,9 @@ const HARM: [(Act, usize); 10] = [
 const HELP: [(Act, usize); 5] =
     [(Act::Rest, 2), (Act::RepairDisk, 4), (Act::Mend, 5), (Act::ImproveWeather, 1), (Act::Start, 16)];
 
+/// The weight of starting a server on an old disk, in the runs that have one.
+const REWIND_WEIGHT: usize = 6;
+
 /// One in this many steps does something.
 const ACTS_EVERY: u32 = 5;
 /// After at most this many more changes, a disk loses power.
@@ -82,6 +86,11 @@ impl Nemesis {
         let harm = HARM.into_iter().filter(|_| random.bool()).collect::<Vec<_>>();
         let acts = harm.into_iter().chain(HELP).flat_map(|(act, weight)| std::iter::repeat_n(act, weight)).collect();
         Self { random, acts, rests_until: Instant::now() }
+    }
+
+    /// Lets it also put the cluster's old disk back.
+    pub fn allow_rewinds(&mut self) {
+        self.acts.extend([Act::RewindDisk; REWIND_WEIGHT]);
     }
 
     /// The time until the next step.
@@ -108,6 +117,8 @@ impl Nemesis {
             Act::Stop => cluster.stop(position, false),
             Act::Leave => cluster.stop(position, true),
             Act::Replace => cluster.replace(position).await,
+            Act::RewindDisk if cluster.can_rewind_disk() => cluster.rewind_disk().await,
+            Act::RewindDisk => {}
             Act::Rest => self.rests_until = Instant::now() + Duration::from_millis(self.random.u64(REST_MS)),
             Act::RepairDisk => cluster.repair_disk(position),
             Act::Mend => cluster.mend(),

@@ -1,6 +1,8 @@
 //! One run: a cluster, its clients and its nemesis, all driven by one seed, with all properties checked after each
 //! step.
 
+mod old_disk;
+
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
@@ -37,6 +39,13 @@ pub struct Plan {
     pub is_about_feed: bool,
     /// The only property to check; `None` for all.
     pub only: Option<String>,
+}
+
+impl Plan {
+    fn has_old_disk(&self) -> bool {
+        let is_its_turn = self.seed % SCRIPTED_EVERY == SCRIPTED_OLD_DISK && !self.is_about_feed;
+        self.servers >= 3 && self.sabotage.map_or(is_its_turn, |sabotage| sabotage == Sabotage::NoWitnesses)
+    }
 }
 
 /// Statistics of a successful run.
@@ -85,6 +94,8 @@ const SCRIPTED_DISKS: u64 = 4;
 const SCRIPTED_DISK_FAULT: Duration = Duration::from_secs(12);
 /// The longest that work takes while all disks are slow, in milliseconds. Much of it counts as a stall.
 const SCRIPTED_DISK_DELAY_MS: u64 = 4_000;
+/// The remainder of the seeds in which a server starts on an old disk.
+const SCRIPTED_OLD_DISK: u64 = 2;
 /// The number of clients of each kind.
 const CLIENTS: u64 = 3;
 /// The number of clients that only read, where stale reads are to be found.
@@ -122,6 +133,12 @@ pub async fn run(plan: Plan) -> Result<Summary, Violation> {
         writers.spawn(clients::interfere(run.router()));
     }
     let mut nemesis = Nemesis::new(run.plan.seed ^ 0x5eed);
+    if run.plan.has_old_disk() {
+        run.start_on_old_disk().await?;
+        nemesis.allow_rewinds();
+        // Only now, because it could remove the witnesses.
+        writers.spawn(clients::interfere(run.router()));
+    }
     let end = Instant::now() + Duration::from_secs(run.plan.seconds);
     while Instant::now() < end {
         sleep(nemesis.pause()).await;
@@ -189,7 +206,7 @@ impl Run {
         writers.spawn(clients::register_home(self.router()));
         writers.spawn(clients::interrupt_restores(self.router()));
         writers.spawn(clients::read_stale(self.router()));
-        if !self.cluster.offloads_all_logs {
+        if !self.cluster.offloads_all_logs && !self.plan.has_old_disk() {
             writers.spawn(clients::interfere(self.router()));
         }
         // Runs about the feed stay in their format, and restore snapshots all the time.
@@ -277,12 +294,20 @@ impl Run {
         let status = node.status();
         let inside = node.inside(*committed)?;
         *committed = status.progress.committed.map_or(0, |id| id.index);
-        Some(ServerView { life: machine.starts(), is_cut_off: self.cluster.is_cut_off(machine), status, inside })
+        Some(ServerView {
+            life: machine.starts(),
+            rewinds: machine.rewinds,
+            lacks_its_past: machine.lacks_its_past(),
+            is_cut_off: self.cluster.is_cut_off(machine),
+            status,
+            inside,
+        })
     }
 
     /// Checks all properties against the current situation.
     fn check(&mut self, settled: bool) -> Result<(), Violation> {
         self.steps += 1;
+        self.cluster.follow_rewinds();
         let servers: Vec<_> = (0..self.cluster.machines.len()).filter_map(|position| self.look(position)).collect();
         for server in &servers {
             (server.status.role as u8, server.status.term, server.inside.applied).hash(&mut self.trace);

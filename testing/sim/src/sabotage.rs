@@ -3,7 +3,9 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use quorate_consensus::{AppendEntries, NodeId, Payload, Rpc, RpcError, RpcReply, VoteReply};
+use quorate_consensus::{
+    AppendEntries, Generations, Membership, NodeId, Payload, Position, Rpc, RpcError, RpcReply, VoteReply,
+};
 use quorate_node::hooks::{self, Hooks, PendingReply, Receiver, Safeguard};
 use quorate_protocol::codec;
 use quorate_state::{Changes, Command, Index, KeyOperation, KeyVerb, Operation, SessionReference, State, Topic};
@@ -23,6 +25,8 @@ pub enum Sabotage {
     NoPreVote,
     /// Entries of older terms count as committed as soon as there is a new leader.
     OldTermCommits,
+    /// Servers remember nothing about each other, so one on an old disk votes.
+    NoWitnesses,
     /// Servers wait long before they replace a leader.
     PatientVoters,
     /// Leaders remove a failed voter without waiting for a replacement.
@@ -116,9 +120,16 @@ impl Hooks for Saboteur {
     }
 
     fn before_send(&self, rpc: &Rpc) -> Option<RpcReply> {
-        let Rpc::PreVote(request) = rpc else { return None };
-        let granted = VoteReply { vote: request.vote, granted: true, last_log: None };
-        self.does(Sabotage::NoPreVote).then_some(RpcReply::PreVote(granted))
+        match rpc {
+            Rpc::PreVote(request) if self.does(Sabotage::NoPreVote) => {
+                Some(RpcReply::PreVote(VoteReply { vote: request.vote, granted: true, last_log: None }))
+            }
+            Rpc::Compare { .. } if self.does(Sabotage::NoWitnesses) => {
+                let position = Position { term: 0, last_log: None, members: Membership::default() };
+                Some(RpcReply::Compare { generations: Generations::default(), position })
+            }
+            _ => None,
+        }
     }
 
     fn receive<'a>(&'a self, server: Receiver<'a>, mut rpc: Rpc) -> PendingReply<'a> {

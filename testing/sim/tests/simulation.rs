@@ -237,6 +237,12 @@ fn a_leader_without_committed_entries_is_noticed() {
 
 #[test]
 #[ignore = "it tests the simulator, so it is left to the long run"]
+fn the_vote_of_an_old_disk_is_noticed() {
+    notices("committed-entries", "no-witnesses", "3", 2);
+}
+
+#[test]
+#[ignore = "it tests the simulator, so it is left to the long run"]
 fn commits_of_older_terms_are_noticed() {
     notices("committed-entries", "old-term-commits", "3", 3);
 }

@@ -13,7 +13,9 @@ pub async fn read_stale(mut router: Router) {
         let Some(node) = router.pick().filter(|node| node.is_server) else { continue };
         let answer = timeout(TIMEOUT, ask(&node, Query::Keys("journal/".into()), Consistency::STALE, None)).await;
         if let Ok(Some(Ok(answered))) = answer {
-            router.accounts.note_index(format!("stale reads of {}", node.id), answered.answer.index);
+            router
+                .accounts
+                .note_index(format!("stale reads of {} on disk {}", node.id, node.rewinds), answered.answer.index);
         }
     }
 }

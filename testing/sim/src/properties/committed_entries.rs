@@ -35,10 +35,15 @@ impl CommittedEntries {
         Ok(news)
     }
 
-    /// Checks that a majority has an entry that was just committed. Servers that are down may have it.
+    /// Checks that a majority has an entry that was just committed. Servers that are down may have it, and one on
+    /// an old disk may have had it.
     fn check_majority(&self, id: LogId, view: &View<'_>) -> Result<(), String> {
-        let lacking: BTreeSet<NodeId> =
-            view.servers.iter().filter(|server| !server.has(id)).map(ServerView::id).collect();
+        let lacking: BTreeSet<NodeId> = view
+            .servers
+            .iter()
+            .filter(|server| !server.has(id) && !server.lacks_its_past)
+            .map(ServerView::id)
+            .collect();
         // The membership in force when it was committed is the last one before it, or a later one. Those that a new
         // leader has replaced don't count. An entry that went straight into a snapshot is only known from the servers
         // that have it.

@@ -50,6 +50,10 @@ pub struct View<'a> {
 pub struct ServerView {
     /// How many times its machine was started.
     pub life: u64,
+    /// How often its disk was replaced with an older copy.
+    pub rewinds: u64,
+    /// Whether it runs on such a copy, and has not caught up yet.
+    pub lacks_its_past: bool,
     /// Whether the machine is cut off from all other running servers.
     pub is_cut_off: bool,
     /// What it reports about itself.

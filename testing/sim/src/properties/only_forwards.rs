@@ -1,7 +1,7 @@
 //! A server never goes back: to an earlier term or vote, or to fewer committed or applied entries.
 //!
 //! After a crash it may have to learn again what is committed, and its last vote counts only if another server could
-//! have heard of it. A leader's votes always qualify.
+//! have heard of it. A leader's votes always qualify. On an older copy of its disk, it starts over.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,8 @@ use super::{Property, ServerView, View};
 
 #[derive(Default)]
 pub(super) struct OnlyForwards {
-    last: BTreeMap<NodeId, Seen>,
+    /// By server, and how often its disk went back.
+    last: BTreeMap<(NodeId, u64), Seen>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -49,12 +50,13 @@ impl Seen {
 impl Property for OnlyForwards {
     fn check(&mut self, view: &View<'_>) -> Result<(), String> {
         for server in view.servers {
-            let before = self.last.get(&server.id()).copied();
+            let key = (server.id(), server.rewinds);
+            let before = self.last.get(&key).copied();
             let now = Seen::now(server, before.map_or(0, |before| before.led));
             if let Some(before) = before.filter(|before| !before.may_become(&now)) {
                 return Err(format!("{} went back from {before:?} to {now:?}", server.id()));
             }
-            self.last.insert(server.id(), now);
+            self.last.insert(key, now);
         }
         Ok(())
     }
