@@ -4,6 +4,7 @@ mod acl;
 mod acl_commands;
 mod agent_tokens;
 mod certificates;
+mod changes;
 mod cluster;
 mod commands;
 mod configuration;

@@ -63,7 +63,7 @@ impl Servers {
         let answer = evaluator
             .evaluate(
                 &states.wait_for(is_news).await.expect("a state"),
-                quorate_protocol::Site { datacenter: "dc1", allows_by_default: true },
+                quorate_protocol::Site { datacenter: "dc1", cluster: None, allows_by_default: true },
                 &Permissions::all(request.caller),
             )
             .expect("an answer");

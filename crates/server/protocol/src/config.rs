@@ -40,6 +40,8 @@ pub struct Revert {
 pub struct Site<'a> {
     /// The server's datacenter.
     pub datacenter: &'a str,
+    /// The id of its cluster, once it has joined one.
+    pub cluster: Option<uuid::Uuid>,
     /// Whether a connection without an intention is allowed.
     pub allows_by_default: bool,
 }

@@ -108,7 +108,7 @@ async fn evaluate(call: &Call, query: Query, entries: Read, ask: &Ask) -> Result
     let entries = entries.ask(call, ask).await?;
     let datacenter = call.datacenter().to_owned();
     let evaluated = call.host().offload(move || {
-        let site = Site { datacenter: &datacenter, allows_by_default: false };
+        let site = Site { datacenter: &datacenter, cluster: None, allows_by_default: false };
         let found = evaluator.evaluate(&state_of(&entries.answer.answer), site, &Permissions::all(Caller::anonymous()));
         found.map(|found| derived(&entries, found.answer)).map_err(|error| Refusal::TooCostly(error.to_string()))
     });

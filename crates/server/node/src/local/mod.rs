@@ -70,7 +70,8 @@ impl Local {
     }
 
     pub(crate) fn site(&self) -> Site<'_> {
-        Site { datacenter: &self.datacenter, allows_by_default: self.allows_by_default }
+        let cluster = self.cluster.get().and_then(|id| *id.borrow());
+        Site { datacenter: &self.datacenter, cluster, allows_by_default: self.allows_by_default }
     }
 
     /// The datacenter whose ACLs hold here, unless that is this one.

@@ -13,7 +13,7 @@ use uuid::Uuid;
 use super::{Accounts, Router, restores};
 
 /// No list depends on this.
-pub const SITE: Site<'static> = Site { datacenter: "dc1", allows_by_default: true };
+pub const SITE: Site<'static> = Site { datacenter: "dc1", cluster: None, allows_by_default: true };
 /// The versions of the readers' policy. Each hides rows of every list that the other shows.
 pub const RULES: [&str; 2] = [
     "node \"row-0\" { policy = \"deny\" }\nkey \"rows/0\" { policy = \"deny\" }",

@@ -231,7 +231,8 @@ impl<'a> Changed<'a> {
 /// A digest of everything but the state that determines a subscriber's rows. If two builds compute it differently, a
 /// subscriber that moves between them gets a snapshot.
 fn scope(subscription: &Subscription, site: Site<'_>, permissions: &Permissions) -> u64 {
-    let scope = (site.datacenter, subscription.lists(), permissions.rules_digest(), permissions.learns_of_hidden());
+    let rules = (permissions.rules_digest(), permissions.learns_of_hidden());
+    let scope = (site.cluster, site.datacenter, subscription.lists(), rules);
     BuildHasherDefault::<DefaultHasher>::new().hash_one(scope)
 }
 
@@ -257,7 +258,7 @@ mod tests {
             }
             apply("q/", KeyVerb::DeleteTree);
             let evaluator = Evaluator::new(Query::Keys("q/".into()).changes_after("2".parse().ok()).unwrap()).unwrap();
-            let site = Site { datacenter: "dc1", allows_by_default: true };
+            let site = Site { datacenter: "dc1", cluster: None, allows_by_default: true };
             let answer = evaluator.evaluate(&state, site, &Permissions::all(Caller::anonymous())).unwrap();
             assert_eq!(answer.answer.batch().unwrap().is_snapshot, is_snapshot);
         }

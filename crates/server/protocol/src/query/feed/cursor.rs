@@ -18,9 +18,9 @@ pub struct Cursor {
 /// rows that its caller may read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Provenance {
-    /// The state's clock, which tells this cluster's history from that of one that was rebuilt.
+    /// The state's clock, which tells two histories of one cluster apart, as after a recovery from old disks.
     pub(crate) second: u64,
-    /// A digest of the datacenter, the lists and the caller's rules.
+    /// A digest of the cluster's id, the datacenter, the lists and the caller's rules.
     pub(crate) scope: u64,
 }
 

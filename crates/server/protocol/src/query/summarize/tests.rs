@@ -17,7 +17,7 @@ use crate::{
     Summary, SummaryQuery, Wanted,
 };
 
-const SITE: Site<'static> = Site { datacenter: "dc1", allows_by_default: true };
+const SITE: Site<'static> = Site { datacenter: "dc1", cluster: None, allows_by_default: true };
 const NODES: [&str; 4] = ["a", "b", "B", "C"];
 const SERVICES: [&str; 5] = ["api", "db", "sidecar", "web", "Web"];
 const IDS: [&str; 4] = ["x", "y", "Y", "Z"];

@@ -14,7 +14,7 @@ use quorate_state::{CatalogVerb, FORMAT_FIRST, Format, Node, Operation, TxnOpera
 use self::history::{Cluster, Step};
 use self::subscriber::{Sent, Subscriber};
 
-const SITE: Site<'static> = Site { datacenter: "dc1", allows_by_default: true };
+const SITE: Site<'static> = Site { datacenter: "dc1", cluster: None, allows_by_default: true };
 
 /// Each step has a bit for each subscriber, which says whether it asks afterwards. Returns what they were sent.
 fn play(format: Format, rules: usize, steps: Vec<(Step, u8)>) -> Vec<Sent> {
