@@ -18,6 +18,7 @@ use hyper::header::{
 use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode, Version};
 use quorate_base::panics::{Panicked, contain};
+use quorate_node::Workers;
 use quorate_protocol::Refusal;
 use tokio::time::Instant;
 
@@ -27,6 +28,7 @@ use crate::body::RequestBody;
 use crate::call::Call;
 use crate::encode;
 use crate::gzip;
+use crate::large::LargeAnswers;
 use crate::measure::RouteName;
 use crate::origins::Permission;
 use crate::path;
@@ -98,7 +100,8 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
         Err(reply) => return Outcome::Ready(*reply),
     };
     let is_read = head.method == Method::GET;
-    let answered = Answered { started: Instant::now(), route, place, peer, is_read, common };
+    let is_watcher = is_read && ["index", "hash"].iter().any(|name| !matches!(&*parameters.first(name), "" | "0"));
+    let answered = Answered { started: Instant::now(), route, place, peer, is_read, is_watcher, common };
     let held = server.node.workers().account().open(peer);
     let mut call = Call { held, server: server.clone(), peer, head, body, rest_at, parameters };
     // Over HTTP/2, thousands of large heads may be waiting for their bodies.
@@ -110,21 +113,27 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
         Ok(()) => check_own_permission(&call, route, place).await,
         refused => refused,
     };
-    let outcome = match (checked, verb.action) {
-        (Err(refused), _) => Outcome::Ready(refused.into_reply()),
-        (Ok(()), Action::Ask(parse)) => ask::answer(call, &parse, common.gzip).await,
-        (Ok(()), Action::Refuse(refusal)) => Outcome::Ready(refusal(&call).into_reply()),
-        (Ok(()), Action::Do(handler)) => {
-            handler(call).await.unwrap_or_else(|refused| Outcome::Ready(refused.into_reply()))
-        }
+    let outcome = match checked {
+        Err(refused) => Outcome::Ready(refused.into_reply()),
+        // Boxed, so that other requests don't pay for the size of this future.
+        Ok(()) if is_watcher => Box::pin(Workers::for_watcher(act(call, verb.action, common))).await,
+        Ok(()) => act(call, verb.action, common).await,
     };
     match outcome {
         Outcome::Ready(reply) => Outcome::Ready(answered.finish(&server, reply).await),
         Outcome::Parked(answer) => Outcome::Parked(Box::pin(async move {
-            let reply = answer.await;
+            let reply = Workers::for_watcher(answer).await;
             // Boxed so that it takes no room during the long wait.
             Box::pin(async move { answered.finish(&server, reply).await }).await
         })),
+    }
+}
+
+async fn act(call: Call, action: Action, common: CommonHeaders) -> Outcome {
+    match action {
+        Action::Ask(parse) => ask::answer(call, &parse, common.gzip).await,
+        Action::Refuse(refusal) => Outcome::Ready(refusal(&call).into_reply()),
+        Action::Do(handler) => handler(call).await.unwrap_or_else(|refused| Outcome::Ready(refused.into_reply())),
     }
 }
 
@@ -204,6 +213,8 @@ struct Answered {
     place: usize,
     peer: Peer,
     is_read: bool,
+    /// Whether it is a blocking query.
+    is_watcher: bool,
     common: CommonHeaders,
 }
 
@@ -220,7 +231,8 @@ impl Answered {
     /// write is always reported.
     fn count(&self, server: &Shared, mut reply: Reply) -> Reply {
         let Body::Whole(body) = reply.body_mut() else { return reply };
-        match server.large.send(self.peer, body.clone()) {
+        let send = if self.is_watcher { LargeAnswers::send_to_watcher } else { LargeAnswers::send };
+        match send(&server.large, self.peer, body.clone()) {
             Ok(counted) => *body = counted,
             Err(error) if self.is_read => return Refused::from(error).into_reply(),
             Err(_) => {}

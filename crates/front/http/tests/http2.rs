@@ -273,3 +273,37 @@ async fn a_client_that_does_not_read_is_disconnected() {
     tokio::time::timeout(TIMEOUT, connection).await.expect("the connection is cut").unwrap();
     assert!(answers.remove(0).into_body().collect().await.is_err());
 }
+
+/// Each has its own answer computed if it is consistent and has a pattern. Otherwise they share one, which is large.
+#[tokio::test]
+async fn one_write_answers_thousands_of_watchers() {
+    const CONNECTIONS: usize = 25;
+    const STREAMS: usize = 100;
+    let secured = secured_bounded(settings(), 64 << 20).await;
+    let mut writer = support::Client::connect(secured.running.address).await;
+    let notes = "x".repeat(20_000);
+    let queries = ["catalog/node/n?consistent&filter=Service+matches+%22a%22", "health/checks/b?stale"];
+    for (name, query) in ["a", "b"].into_iter().zip(queries) {
+        let target = format!("/v1/{query}&index={}", secured.running.index());
+        let mut watchers = Vec::new();
+        for _ in 0..CONNECTIONS {
+            // Nothing is read before all have their answer.
+            let io = TokioIo::new(secured.stream().await);
+            let handshake = http2::Builder::new(TokioExecutor::new()).initial_stream_window_size(1).handshake(io);
+            let (mut client, connection) = handshake.await.unwrap();
+            tokio::spawn(connection);
+            watchers.extend((0..STREAMS).map(|_| client.send_request(request(Method::GET, &target))));
+            let parked = async {
+                while secured.running.waiting() < watchers.len() {
+                    tokio::task::yield_now().await;
+                }
+            };
+            tokio::time::timeout(TIMEOUT, parked).await.expect("they wait");
+        }
+        let check = format!(r#"{{"Name":"{name}","ServiceID":"{name}","Notes":"{notes}"}}"#);
+        let body = format!(r#"{{"Node":"n","Address":"10.0.0.1","Service":{{"Service":"{name}"}},"Check":{check}}}"#);
+        assert_eq!(writer.ask("PUT /v1/catalog/register", body.as_bytes()).await.status, "200 OK");
+        let answers = futures_util::future::try_join_all(watchers).await.unwrap();
+        assert_eq!(answers.iter().filter(|answer| answer.status() != 200).count(), 0, "{query}");
+    }
+}

@@ -30,6 +30,7 @@ pub(crate) struct Running {
     pub(crate) address: SocketAddr,
     pub(crate) node: Handle,
     pub(crate) server: Server,
+    metrics: Registry,
     directory: PathBuf,
     _cluster: Cluster,
 }
@@ -38,6 +39,12 @@ impl Running {
     /// The index of the node's state.
     pub(crate) fn index(&self) -> u64 {
         self.node.reads().view_now(&Caller::anonymous(), Consistency::STALE).unwrap().index()
+    }
+
+    /// How many queries wait for a change.
+    pub(crate) fn waiting(&self) -> usize {
+        self.node.refresh_metrics();
+        self.metrics.gauge("consul.rpc.queries_blocking").value() as usize
     }
 }
 
@@ -138,7 +145,7 @@ pub(crate) async fn start_on_host(settings: Settings, terms: Terms, account_byte
         ..Config::new(id, "n1", metrics.clone())
     };
     let (node, cluster) = start_cluster(config, cluster_of_one(&host), Vec::new(), &host).await.unwrap();
-    let server = Server::new(node.clone(), settings, terms, metrics);
+    let server = Server::new(node.clone(), settings, terms, metrics.clone());
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn({
@@ -155,7 +162,7 @@ pub(crate) async fn start_on_host(settings: Settings, terms: Terms, account_byte
         }
     };
     tokio::time::timeout(TIMEOUT, registered).await.expect("the node leads and registers itself");
-    Running { address, node, server, directory, _cluster: cluster }
+    Running { address, node, server, metrics, directory, _cluster: cluster }
 }
 
 /// An answer as it arrived.

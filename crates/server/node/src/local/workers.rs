@@ -16,18 +16,39 @@ const AT_ONCE: usize = 4;
 /// client has given up.
 const WAITING_MAX: usize = 1_024;
 
+/// How many blocking queries may wait for a permit. One write may wake all that a node holds, and those that it has
+/// answered come back at once.
+const WATCHERS_WAITING_MAX: usize = 1 << 17;
+
+tokio::task_local! {
+    /// Set while a blocking query is being served.
+    static IS_WATCHER: ();
+}
+
 type Erased = Box<dyn std::any::Any + Send>;
 
 /// Runs expensive work on other threads, so that it delays no heartbeat.
 pub struct Workers {
     host: Host,
     permits: Permits,
+    /// Blocking queries have a queue of their own, so that their bursts don't cause others to be refused.
+    watchers: Permits,
     account: Arc<Account>,
 }
 
 impl Workers {
     pub(crate) fn new(host: Host, account: Arc<Account>) -> Self {
-        Self { host, permits: Permits::default(), account }
+        let watchers = Permits { waiting_max: WATCHERS_WAITING_MAX, ..Permits::default() };
+        Self { host, permits: Permits::default(), watchers, account }
+    }
+
+    /// Marks a part of serving a blocking query. All expensive work in it waits in the queue of those.
+    pub fn for_watcher<F: Future>(serving: F) -> impl Future<Output = F::Output> {
+        IS_WATCHER.scope((), serving)
+    }
+
+    fn queue(&self) -> &Permits {
+        IS_WATCHER.try_with(|()| &self.watchers).unwrap_or(&self.permits)
     }
 
     /// The memory that this node holds on behalf of clients.
@@ -51,7 +72,7 @@ impl Workers {
     /// Has no type parameters, so that it is not compiled again for each kind of work.
     fn run_erased(&self, work: Box<dyn FnOnce() -> Erased + Send>) -> BoxFuture<'_, Result<Erased, Refusal>> {
         Box::pin(async move {
-            let permit = self.permits.take().await?;
+            let permit = self.queue().take().await?;
             self.account.check_room()?;
             self.host.offload(permit.during(work)).boxed().await.ok_or_else(Refusal::stopping)
         })
@@ -85,7 +106,7 @@ impl Workers {
     /// Runs work that can't be refused, and is bounded elsewhere, on another thread. `None` if the process is ending.
     pub fn run_always<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> BoxFuture<'_, Option<T>> {
         Box::pin(async move {
-            let permit = self.permits.wait().await;
+            let permit = self.queue().wait().await;
             self.host.offload(permit.during(work)).await
         })
     }
@@ -95,6 +116,7 @@ impl Workers {
 pub struct Permits {
     free: Arc<Semaphore>,
     waiting: AtomicUsize,
+    waiting_max: usize,
 }
 
 /// A permit, which lasts as long as this value lives. It belongs to the work, which continues even if the caller has
@@ -117,14 +139,14 @@ impl Permit {
 
 impl Default for Permits {
     fn default() -> Self {
-        Self { free: Arc::new(Semaphore::new(AT_ONCE)), waiting: AtomicUsize::new(0) }
+        Self { free: Arc::new(Semaphore::new(AT_ONCE)), waiting: AtomicUsize::new(0), waiting_max: WAITING_MAX }
     }
 }
 
 impl Permits {
     /// Waits for a permit, unless too many are waiting.
     pub async fn take(&self) -> Result<Permit, Busy> {
-        let _waiter = PermitWaiter::enter(&self.waiting)?;
+        let _waiter = PermitWaiter::enter(&self.waiting, self.waiting_max)?;
         Ok(self.wait().await)
     }
 
@@ -138,10 +160,10 @@ impl Permits {
 struct PermitWaiter<'a>(&'a AtomicUsize);
 
 impl<'a> PermitWaiter<'a> {
-    fn enter(waiting: &'a AtomicUsize) -> Result<Self, Busy> {
+    fn enter(waiting: &'a AtomicUsize, limit: usize) -> Result<Self, Busy> {
         let before = waiting.fetch_add(1, Ordering::Relaxed);
         let waiter = Self(waiting);
-        if before < WAITING_MAX { Ok(waiter) } else { Err(Busy { limit: WAITING_MAX }) }
+        if before < limit { Ok(waiter) } else { Err(Busy { limit }) }
     }
 }
 

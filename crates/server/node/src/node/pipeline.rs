@@ -15,6 +15,7 @@ use quorate_protocol::{Ask, Body, Call, Consistency, Effect, Refusal, Reply, Req
 use tokio::time::Instant;
 
 use super::Node;
+use crate::local::workers::Workers;
 use crate::membership::pool::acts_on_all_members;
 use crate::routing::{LeaderWait, next_try};
 
@@ -123,6 +124,13 @@ impl Node {
             return Served::Now(Err(busy.into()));
         }
         match &request.body {
+            // Boxed, so that other requests don't pay for the size of this future.
+            Body::Ask(ask) if ask.wait.is_some() => {
+                match Box::pin(Workers::for_watcher(self.reads.ask(request, ask, wait))).await {
+                    Served::Later(waiting) => Served::Later(Box::pin(Workers::for_watcher(waiting))),
+                    served => served,
+                }
+            }
             Body::Ask(ask) => self.reads.ask(request, ask, wait).await,
             Body::Events(ask) => Box::pin(self.pool.ask_events(request, ask, wait)).await,
             _ => Served::Now(self.dispatch(request, wait).await),
