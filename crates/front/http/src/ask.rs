@@ -234,7 +234,7 @@ impl Asker {
             }
             return reply;
         }
-        show_freshness(&mut reply, answered.answer.index, answered.freshness);
+        show_freshness(&mut reply, answered.index_after(self.options.index), answered.freshness);
         reply::show_filtered(&mut reply, answered.answer.is_filtered);
         config_form::show_warnings(&mut reply, &rendered.warnings);
         let extra_headers = self.form.extra_headers();

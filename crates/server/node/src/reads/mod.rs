@@ -146,20 +146,24 @@ impl Reads {
 
     /// The answer to a query as it is now.
     async fn answer(self: &Arc<Self>, asked: Asked, freshness: Freshness) -> Result<Reply, Refusal> {
+        let changes = asked.permissions.topics().map(|topic| self.store.published().last_change(&topic));
+        let permissions_index = changes.max().unwrap_or(0);
+        Ok(Reply::Answered(Answered { permissions_index, ..self.find_answer(asked, freshness).await? }))
+    }
+
+    /// Takes the answer from a cache, or evaluates the query.
+    async fn find_answer(self: &Arc<Self>, asked: Asked, freshness: Freshness) -> Result<Answered, Refusal> {
         if matches!(asked.query, Query::Changes(_)) {
-            return Ok(shared(Box::pin(feed::batches::current(self, asked)).await?, freshness));
+            let batch = Box::pin(feed::batches::current(self, asked)).await?;
+            return Ok(Answered { is_shared: true, ..Answered::new(batch, freshness) });
         }
         if !asked.query.is_cached() {
             let (_, answer) = evaluation::answer(self, &evaluation::ready(self, asked).await?).await?;
-            return Ok(Reply::Answered(Answered::new(answer, freshness)));
+            return Ok(Answered::new(answer, freshness));
         }
         if let Some(answer) = self.cache.get(&asked) {
             self.store.metrics.answers_hit.increment();
-            return Ok(Reply::Answered(Answered {
-                is_shared: true,
-                is_cached: true,
-                ..Answered::new(answer, freshness)
-            }));
+            return Ok(Answered { is_shared: true, is_cached: true, ..Answered::new(answer, freshness) });
         }
         self.store.metrics.answers_missed.increment();
         // Register the watch first, so that a change during evaluation invalidates the answer. Without a watch, the
@@ -172,7 +176,7 @@ impl Reads {
             Some(watch) => self.cache.insert(evaluated.asked, answer.clone(), watch),
             None => false,
         };
-        Ok(Reply::Answered(Answered { is_shared, ..Answered::new(answer, freshness) }))
+        Ok(Answered { is_shared, ..Answered::new(answer, freshness) })
     }
 
     async fn answer_after_wait(

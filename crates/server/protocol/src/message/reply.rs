@@ -49,17 +49,25 @@ wire_enum!(Reply {
     255 = Pool(reply),
 });
 
+/// Older formats leave it out, and the answer is still right.
+const FORMAT_OF_PERMISSIONS_INDEX: quorate_state::Format = 22;
+
 /// Whether the answer is shared or cached matters only on this server.
 impl Wire for Answered {
     fn put(&self, out: &mut Writer<'_>) {
         self.answer.put(out);
         self.freshness.put(out);
         self.has_new_permissions.put(out);
+        if out.knows(FORMAT_OF_PERMISSIONS_INDEX) {
+            self.permissions_index.put(out);
+        }
     }
 
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let answered = Self::new(Wire::take(from)?, Wire::take(from)?);
-        Ok(Self { has_new_permissions: Wire::take(from)?, ..answered })
+        let has_new_permissions = Wire::take(from)?;
+        let permissions_index = if from.knows(FORMAT_OF_PERMISSIONS_INDEX) { Wire::take(from)? } else { 0 };
+        Ok(Self { has_new_permissions, permissions_index, ..answered })
     }
 }
 

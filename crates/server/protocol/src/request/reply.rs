@@ -124,12 +124,23 @@ pub struct Answered {
     /// Whether a wait ended because the caller's permissions changed. The answer may then differ although its index
     /// doesn't.
     pub has_new_permissions: bool,
+    /// The index of the last change to the caller's token, or to any policy or role; 0 if that is not known.
+    pub permissions_index: Index,
 }
 
 impl Answered {
     /// An answer for one caller only.
     pub fn new(answer: Arc<Indexed>, freshness: Freshness) -> Self {
-        Self { answer, freshness, is_shared: false, is_cached: false, has_new_permissions: false }
+        Self { answer, freshness, is_shared: false, is_cached: false, has_new_permissions: false, permissions_index: 0 }
+    }
+
+    /// The index to show to a program that has waited for a change after `seen`. Most programs drop an answer with the
+    /// index that they have, so new permissions raise it by one, and it stays there until the data changes.
+    ///
+    /// That hides no change: the permissions changed at that index or later, and this answer is from after that.
+    pub fn index_after(&self, seen: Index) -> Index {
+        let raised = seen.saturating_add(self.has_new_permissions.into());
+        self.answer.index.max(raised.min(self.permissions_index))
     }
 
     /// The answer without its index.

@@ -186,9 +186,10 @@ impl SharedQueries {
         if answered.answer.index >= wait.seen {
             return Ok(Answered { has_new_permissions, is_shared: true, ..answered });
         }
-        // That server lags behind the previous one, or the cluster is new. Only the leader can say which.
+        // That server lags behind the previous one, or the cluster is new, or new permissions have raised the caller's
+        // index. Only the leader can say which.
         now.2.consistency = Consistency::Default;
-        self.latest(now, came).await
+        Ok(Answered { has_new_permissions, ..self.latest(now, came).await? })
     }
 
     /// This datacenter's answer as it is now, for a query without a wait.

@@ -206,7 +206,6 @@ fn execution() -> Execution {
 /// The replies introduced in this format, by name.
 pub(super) fn replies(since: Format) -> Vec<(&'static str, Reply)> {
     match since {
-        22 => crate::codec::tests::rollbacks::replies(),
         20 => crate::codec::tests::joining_later::replies(),
         19 => crate::codec::tests::joining::replies(),
         18 => super::dry_run::replies(),

@@ -9,6 +9,7 @@ mod dry_run;
 mod feed;
 mod inspect;
 mod onsets;
+mod permissions;
 mod refusals;
 mod values;
 
@@ -44,6 +45,10 @@ fn replies_of(format: Format) -> Vec<(String, Result<Reply, Refusal>)> {
     match format {
         FORMAT_FIRST => replies(),
         2 => Vec::new(),
+        22 => {
+            let of_restores = crate::codec::tests::rollbacks::replies().into_iter();
+            of_restores.map(|(name, reply)| (name.to_owned(), Ok(reply))).chain(permissions::replies()).collect()
+        }
         21 => refusals::added().into_iter().map(|(name, refusal)| (name.to_owned(), Err(refusal))).collect(),
         _ => added::replies(format).into_iter().map(|(name, reply)| (name.to_owned(), Ok(reply))).collect(),
     }
