@@ -126,6 +126,8 @@ fn an_instance_fails_even_if_its_token_was_deleted() {
     let own: Value = quorate_json::from_str(&ask(&agent, &owner, "GET", "/v1/acl/token/self", "").1).unwrap();
     manage(&agent, "DELETE", &format!("/v1/acl/token/{}", own["AccessorID"].as_str().unwrap()), Value::Null);
 
+    manage(&agent, "PUT", "/v1/agent/check/warn/ttl", Value::Null);
+    wait_until("the catalog has the warning", || status() == "warning");
     manage(&agent, "PUT", "/v1/agent/check/fail/ttl", Value::Null);
     wait_until("the catalog has the failure", || status() == "critical");
     // The node's token can't bring it back, or give it a further check.
@@ -133,6 +135,57 @@ fn an_instance_fails_even_if_its_token_was_deleted() {
         let check = json!({ "CheckID": id, "Name": id, "ServiceID": "web", "Status": status });
         let body = json!({ "Node": "host", "SkipNodeUpdate": true, "Check": check });
         assert_eq!(ask(&agent, &of_node, "PUT", "/v1/catalog/register", &body.to_string()).0, 403, "{id} {status}");
+    }
+
+    manage(&agent, "PUT", "/v1/agent/service/deregister/web", Value::Null);
+    wait_until("it has left the catalog", || {
+        manage(&agent, "GET", "/v1/catalog/service/web", Value::Null) == json!([])
+    });
+}
+
+/// Most clients drop an answer whose index they have seen.
+#[test]
+fn a_blocking_query_gets_a_new_index_with_a_new_permission() {
+    let port = free_port();
+    let server = Agent::start_in_memory(&[&configuration(""), &format!("-serf-lan-port={port}")]);
+    let scratch = Scratch::new("acl-granted");
+    let data = format!("-data-dir={}", scratch.path("client"));
+    let client = Agent::start(&["-bind=127.0.0.1", "-node=client", &data, &format!("-retry-join=127.0.0.1:{port}")]);
+    // A client agent follows a long list in a different way.
+    for number in (0..10).chain([100, 200]) {
+        manage(&server, "PUT", &format!("/v1/kv/app/{number:03}"), json!(1));
+    }
+    wait_until("it has found the server", || ask(&client, MANAGEMENT, "GET", "/v1/kv/app/000", "").0 == 200);
+    let members = || ask(&client, MANAGEMENT, "GET", "/v1/agent/members", "").1;
+    wait_until("it knows the cluster's format", || members().contains("format_finalized"));
+    let waiting = || {
+        let (_, metrics) = ask(&server, MANAGEMENT, "GET", "/v1/agent/metrics?format=prometheus", "");
+        let count = metrics.lines().find_map(|line| line.strip_prefix("consul_rpc_queries_blocking "));
+        count.expect(&metrics).parse::<f64>().unwrap()
+    };
+    for (name, agent) in [("server", &server), ("client", &client)] {
+        let secret = token(&server, name, "");
+        let policy = manage(&server, "GET", &format!("/v1/acl/policy/name/{name}"), Value::Null);
+        let target = |index: u64, wait| format!("/v1/kv/app/?recurse&token={secret}&index={index}&wait={wait}");
+        let index_of = |answer: &str| {
+            let mut headers = answer.lines().filter_map(|line| line.split_once(": "));
+            headers.find(|(name, _)| name.eq_ignore_ascii_case("X-Consul-Index")).expect(answer).1.parse().unwrap()
+        };
+        let mut seen: u64 = index_of(&agent.ask("GET", &target(0, "1m"), ""));
+        let mut rules = String::new();
+        for prefix in ["app/0", "app/1", "app/2"] {
+            let before = waiting();
+            let mut watch = agent.send("GET", &target(seen, "1m"), "");
+            wait_until("it waits", || waiting() > before);
+            rules += &format!("key_prefix \"{prefix}\" {{ policy = \"read\" }}\n");
+            let update = format!("/v1/acl/policy/{}", policy["ID"].as_str().unwrap());
+            manage(&server, "PUT", &update, json!({ "Name": name, "Rules": rules }));
+            let mut answer = String::new();
+            watch.read_to_string(&mut answer).unwrap();
+            assert!(answer.contains(prefix) && index_of(&answer) > seen, "{name} after {seen}: {answer}");
+            seen = index_of(&answer);
+        }
+        assert_eq!(index_of(&agent.ask("GET", &target(seen, "10ms"), "")), seen, "{name}: it doesn't go back");
     }
 }
 

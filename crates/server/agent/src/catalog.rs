@@ -263,8 +263,8 @@ impl Catalog for NodeCatalog {
     }
 }
 
-/// Whether a write only says that instances have failed. That must not depend on their tokens, which may be gone.
+/// Whether a write only says that instances are not well. That must not depend on their tokens, which may be gone.
 fn reports_failure(step: &Step) -> bool {
-    let is_failure = |check: &Check| check.status == CheckStatus::Critical && !check.service_id.is_empty();
+    let is_failure = |check: &Check| check.status != CheckStatus::Passing && !check.service_id.is_empty();
     matches!(step, Step::Register(it) if it.service.is_none() && it.checks.iter().all(is_failure))
 }

@@ -47,6 +47,7 @@ impl Machine {
         let mut different = Vec::new();
         let mut unknown = Vec::new();
         let mut overridden = Vec::new();
+        self.sync.outdated_services.clear();
         for (id, here) in &self.services {
             while let Some(there) = there.next_if(|there| *there.id < **id) {
                 unknown.push(there);
@@ -57,11 +58,18 @@ impl Machine {
             {
                 overridden.push((id.clone(), there.tags.clone()));
             }
-            if !there.is_some_and(|there| here.service.is_registered_as(there)) {
+            let is_denied = self.sync.denied_services.contains(id);
+            let misleads = there.is_some_and(|there| {
+                is_denied && !is_same_instance(&here.service, there) || self.hides_failure(id, view)
+            });
+            if misleads || !there.is_some_and(|there| here.service.is_registered_as(there)) {
                 different.push(id.clone());
             }
-            if there.is_some_and(|there| there.name != here.service.name) && self.sync.denied_services.contains(id) {
+            if misleads {
                 self.sync.displacing.insert(id.clone());
+            }
+            if is_denied && there.is_some() {
+                self.sync.outdated_services.insert(id.clone());
             }
         }
         unknown.extend(there);
@@ -80,6 +88,17 @@ impl Machine {
         }
         different.retain(|id| self.sync.backlog.push(Entry::Service(id.clone())));
         different.iter().any(|id| !self.sync.denied_services.contains(id))
+    }
+
+    /// Whether a failing check of this service is missing in the catalog, because their common token is denied.
+    fn hides_failure(&self, service: &Id, view: &NodeView) -> bool {
+        self.sync.has_rejections()
+            && self.checks_of.get(service).into_iter().flatten().any(|id| {
+                self.sync.is_denied(id)
+                    && self.checks.get(id).is_some_and(|check| check.status == CheckStatus::Critical)
+                    && self.writer_of_check(id) == self.writer_of_service(service)
+                    && view.checks.iter().all(|there| *there.id != **id)
+            })
     }
 
     /// Returns whether it has found a difference that was not known.
@@ -138,6 +157,11 @@ fn is_same_node(here: &Node, there: &Node) -> bool {
         && here.address == *address
         && here.tagged_addresses == *tagged_addresses
         && here.meta == *meta
+}
+
+/// Whether both send clients of the same service to the same place.
+fn is_same_instance(here: &Service, there: &Service) -> bool {
+    here.name == there.name && here.address == there.address && here.port == there.port
 }
 
 fn is_same_check(here: &CheckEntry, there: &Check) -> bool {

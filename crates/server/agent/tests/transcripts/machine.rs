@@ -23,6 +23,8 @@ pub(crate) struct Stage {
     sent: Vec<Step>,
     /// The id that the catalog refuses.
     unwanted: String,
+    /// Whether the tokens of all services are gone.
+    denies: bool,
 }
 
 impl Default for Stage {
@@ -58,6 +60,7 @@ impl Stage {
             checks: BTreeMap::new(),
             sent: Vec::new(),
             unwanted: String::new(),
+            denies: false,
         };
         // The first comparison finds an empty catalog and nothing to write.
         stage.machine.handle_timeout(0);
@@ -291,7 +294,11 @@ impl Stage {
     }
 
     fn apply(&mut self, step: &Step) -> Outcome {
+        let is_failure = |check: &Check| check.status == CheckStatus::Critical && self.checks.contains_key(&check.id);
         match step {
+            Step::Register(it) if self.denies && (it.service.is_some() || !it.checks.iter().all(is_failure)) => {
+                return Outcome::Denied("ACL not found".into());
+            }
             Step::Register(registration) => {
                 assert_eq!(registration.node.name, "here");
                 if !registration.skip_node_update {
@@ -341,6 +348,8 @@ impl Stage {
             ["node", address] => self.node.address = (*address).to_owned(),
             ["members", count] => self.members = number(count) as usize,
             ["unwanted", id] => self.unwanted = (*id).to_owned(),
+            ["denies"] => self.denies = true,
+            ["allows"] => self.denies = false,
             ["wanted"] => self.unwanted.clear(),
             ["output", id, output] => self.checks.get_mut(*id).expect("a check").output = (*output).to_owned(),
             ["show"] => {

@@ -14,6 +14,7 @@ use self::machine::Stage;
 quorate_transcript::transcripts!(
     play: aliases,
     backlog,
+    denied,
     files,
     give_up,
     maintenance,

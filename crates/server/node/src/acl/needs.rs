@@ -428,10 +428,15 @@ impl<'a> Needs<'a> {
         Ok(())
     }
 
-    /// `node:write` allows removing the node's instances, so it also allows reporting that one of their checks has failed.
+    /// `node:write` allows removing the node's instances, so it also allows reporting that a check has got worse.
     fn node_may_fail(&self, node: &str, check: &Check) -> bool {
-        let exists = self.state.check(node, &check.id).is_some_and(|old| old.service_id == check.service_id);
-        check.status == CheckStatus::Critical && exists && self.node(node).is_ok()
+        let old = self.state.check(node, &check.id).filter(|old| old.service_id == check.service_id);
+        let is_no_better = |old: CheckStatus| match check.status {
+            CheckStatus::Critical => true,
+            CheckStatus::Warning => old != CheckStatus::Critical,
+            _ => false,
+        };
+        old.is_some_and(|old| is_no_better(old.status)) && self.node(node).is_ok()
     }
 
     fn deregister(&self, Deregistration { node, service_id, check_id }: &Deregistration) -> Decision {

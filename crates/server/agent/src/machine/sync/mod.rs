@@ -51,8 +51,11 @@ pub(super) struct SyncState {
     pub(super) moved_checks: BTreeSet<Id>,
     /// Services whose last write was denied.
     pub(super) denied_services: BTreeSet<Id>,
-    /// Denied services whose id a different service has in the catalog. Only that one's token may overwrite it, so it
-    /// is removed first.
+    /// Denied services that the catalog has in an earlier version. Their checks are written without them, so that a
+    /// failure still gets through.
+    pub(super) outdated_services: BTreeSet<Id>,
+    /// Services that can't be written, and whose entry in the catalog misleads: it is that of a different service or
+    /// address, or lacks a check that fails. It is removed first, which the agent's own token may do.
     pub(super) displacing: BTreeSet<Id>,
     /// How many comparisons in a row have found something to repair.
     pub(super) repairs: u32,
@@ -258,6 +261,7 @@ impl Machine {
         self.sync.rejections.remove(&entry);
         if let Entry::Service(id) = &entry {
             self.sync.denied_services.remove(id);
+            self.sync.outdated_services.remove(id);
             self.sync.displacing.remove(id);
         }
         let has_moved = matches!(&entry, Entry::Check(id) if self.sync.moved_checks.contains(id));
@@ -320,6 +324,16 @@ impl SyncState {
     /// Whether the catalog refused this entry by itself.
     pub(super) fn is_refused(&self, entry: Entry) -> bool {
         self.isolated.get(&entry) == Some(&Isolation::Refused)
+    }
+
+    pub(super) fn has_rejections(&self) -> bool {
+        !self.rejections.is_empty()
+    }
+
+    /// Whether the last write of this check was denied, and no other is waiting.
+    pub(super) fn is_denied(&self, check: &Id) -> bool {
+        self.rejections.get(&Entry::Check(check.clone())) == Some(&Rejection::Denied)
+            && !self.dirty_checks.contains(check)
     }
 
     /// The catalog has this node's own information. Programs wait for this line of Consul's, even if a server has

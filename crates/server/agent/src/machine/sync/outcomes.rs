@@ -12,6 +12,10 @@ impl Machine {
             Step::Register(registration) => entries_of(registration),
             Step::Deregister(what) => vec![Entry::removed_by(what)],
         };
+        if matches!(outcome, Outcome::Denied(_)) && self.is_first_denial_of_failure(&step) {
+            // The comparison finds out whether the catalog has the instance without that check.
+            self.compare_soon(Extent::Repair);
+        }
         self.note_rejection(&step, &entries, &outcome);
         match outcome {
             Outcome::Denied(reason) => self.denied(&step, &reason),
@@ -29,6 +33,12 @@ impl Machine {
                 self.sync.statuses.finish(&id);
             }
         }
+    }
+
+    fn is_first_denial_of_failure(&self, step: &Step) -> bool {
+        let is_news =
+            |check: &Check| check.status == CheckStatus::Critical && !self.sync.is_denied(&check.id.as_str().into());
+        matches!(step, Step::Register(it) if it.service.is_none() && it.checks.iter().any(is_news))
     }
 
     fn note_rejection(&mut self, step: &Step, entries: &[Entry], outcome: &Outcome) {
@@ -56,6 +66,7 @@ impl Machine {
             && let Some(service) = &registration.service
         {
             self.sync.denied_services.remove(&*service.id);
+            self.sync.outdated_services.remove(&*service.id);
         }
         match step {
             Step::Deregister(what) if what.service_id.is_empty() => {}
@@ -77,6 +88,7 @@ impl Machine {
 
     /// The catalog has removed a service, with the checks that it had under that service.
     fn service_is_removed(&mut self, id: &Id) {
+        self.sync.outdated_services.remove(id);
         for check in self.sync.removed_with.remove(id).unwrap_or_default() {
             if !self.checks.contains_key(&check) && self.sync.moved_checks.remove(&check) {
                 self.sync.backlog.push(Entry::Check(check));

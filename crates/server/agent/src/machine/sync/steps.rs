@@ -100,7 +100,7 @@ impl Machine {
 
     /// The checks that are registered together with a service, so that it never appears without them: as many as fit.
     fn checks_with(&self, id: &Id, service: &Service) -> Vec<Id> {
-        if self.sync.is_sent_alone(Entry::Service(id.clone())) {
+        if self.sync.is_sent_alone(Entry::Service(id.clone())) || self.sync.outdated_services.contains(id) {
             return Vec::new();
         }
         let of_it = self.checks_of.get(id).into_iter().flatten();
