@@ -25,7 +25,7 @@ pub struct Limits {
     /// How long a caller may take to identify itself, TLS included: Consul's `limits.rpc_handshake_timeout`.
     pub greeting_timeout: Duration,
     /// How many calls, without the urgent ones, may be in progress on one connection. Each blocking query that a client
-    /// agent forwards is one.
+    /// agent forwards is one. The caller divides them among its kinds of work.
     pub calls_per_connection_max: u32,
     /// How many calls of client agents may be in progress in total, and likewise of servers. Each takes about 2 KB,
     /// plus its messages. The default exceeds a node's parked and queued reads together, so that writes still get in.
@@ -41,7 +41,7 @@ impl Default for Limits {
             connections_max: 16_384,
             connections_per_address_max: 100,
             greeting_timeout: Duration::from_secs(5),
-            calls_per_connection_max: 8_192,
+            calls_per_connection_max: 65_536,
             calls_max: 262_144,
             held_bytes_max: 256 << 20,
         }

@@ -4,7 +4,6 @@ mod body;
 mod standby;
 
 use std::borrow::Cow;
-use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -23,7 +22,7 @@ use crate::path;
 use crate::query::Parameters;
 use crate::reply::{self, Refused, Reply};
 use crate::shared::Shared;
-use crate::stream::Peer;
+use crate::stream::{Peer, client_of};
 
 pub(crate) use self::body::{DECODE_FAILED, without_namespace};
 
@@ -165,11 +164,7 @@ impl Call {
         if let Some(operations) = self.head.extensions.get::<Operations>() {
             operations.note(&self.server.node, datacenter, &body);
         }
-        let client = match body {
-            // A write without a client would count as the agent's own, so a Unix socket stands for this host.
-            protocol::Body::Propose(_) => self.peer.or(Some(Ipv4Addr::LOCALHOST.into())),
-            _ => self.peer,
-        };
+        let client = client_of(self.peer);
         let request = protocol::Request { datacenter: datacenter.into(), caller: self.caller(), client, body };
         if self.server.node.is_on_standby() && !self.server.node.is_remote(datacenter) {
             return Box::pin(self.serve_on_standby(request));

@@ -32,6 +32,11 @@ impl From<TcpListener> for Listener {
 /// The address of a client; `None` on a Unix socket.
 pub(crate) type Peer = Option<IpAddr>;
 
+/// Whose request it is. One without a client would count as the agent's own, so a Unix socket stands for this host.
+pub(crate) fn client_of(peer: Peer) -> Option<IpAddr> {
+    peer.or(Some(std::net::Ipv4Addr::LOCALHOST.into()))
+}
+
 /// A client as the log names it.
 pub(crate) struct ClientAddress(pub(crate) Peer);
 

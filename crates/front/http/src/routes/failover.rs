@@ -46,8 +46,12 @@ fn serve(call: Call, parse: fn(&Call) -> Result<Request, Refused>) -> HandlerFut
 async fn send(call: &Call, request: &Request) -> Result<Bytes, Refused> {
     let (body, reader) = request.to_call().split();
     let caller = if body.is_write() { Caller::with_token(&call.token()) } else { call.caller() };
-    let request =
-        quorate_protocol::Request { datacenter: call.parameters.first("dc").into(), caller, client: call.peer, body };
+    let request = quorate_protocol::Request {
+        datacenter: call.parameters.first("dc").into(),
+        caller,
+        client: crate::stream::client_of(call.peer),
+        body,
+    };
     Ok(reader.read(call.server.node.serve(request).await.reply().await?)?)
 }
 

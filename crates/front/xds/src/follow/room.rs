@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// How many blocking queries all streams of a client agent may have. They share the 8,192 calls of its connection to a
-/// server with the agent's own registrations, DNS and HTTP.
+/// How many blocking queries all streams of a client agent may have. They share the room for 8,192 of the agent's
+/// own with its DNS and its registrations.
 pub(super) const QUERIES_OF_CLIENT_MAX: usize = 6_144;
 /// How many of them are kept for tokens that are within their allowance.
 const RESERVED: usize = 1_024;

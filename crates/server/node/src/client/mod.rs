@@ -15,11 +15,12 @@ mod route;
 mod subject;
 mod views;
 
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use quorate_base::host::Task;
 use quorate_base::metrics::Registry;
-use quorate_protocol::{ProposeError, ReadError};
+use quorate_protocol::{ProposeError, ReadError, Request};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -44,7 +45,10 @@ pub(crate) struct Client {
     workers: Arc<Workers>,
     route: Arc<ToServers>,
     pub(crate) router: Arc<Router>,
+    /// This agent's own queries.
     pub(crate) queries: SharedQueries,
+    /// The blocking queries of programs, which must not take the room of its own.
+    pub(crate) watches: SharedQueries,
     pub(crate) views: Views,
     pub(crate) lookups: Lookups,
     /// Spawns tasks on the node's runtime regardless of the calling thread, because the DNS runtime may stop first.
@@ -74,8 +78,12 @@ impl Client {
         local.host.spawn(route::reconnect(Arc::downgrade(&route), Arc::downgrade(&router), outages));
         let sender = router.clone();
         let queries = SharedQueries::new(router.clone(), workers.clone(), move |request| sender.ask(request));
+        let sender = router.clone();
+        // A shared query has no single client, so it counts as a program's on this host.
+        let send = move |request| sender.ask(Request { client: Some(Ipv4Addr::LOCALHOST.into()), ..request });
+        let watches = SharedQueries::new(router.clone(), workers.clone(), send);
         let (views, lookups) = Default::default();
-        Arc::new(Self { store, workers, route, router, queries, views, lookups, tasks })
+        Arc::new(Self { store, workers, route, router, queries, watches, views, lookups, tasks })
     }
 
     pub(crate) fn contact(&self) -> &Contact {

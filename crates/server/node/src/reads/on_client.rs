@@ -20,9 +20,11 @@ pub(crate) async fn ask(node: &Arc<Reads>, client: &Arc<Client>, request: &Reque
         let client = client.clone();
         let caller = request.caller.clone();
         let ask = Ask { wait: None, ..ask.clone() };
+        let is_own = request.client.is_none();
         return Served::Later(Box::pin(async move {
             let _permit = permit;
-            let refusal = match client.queries.wait("".into(), caller.clone(), ask.clone(), wait).await {
+            let queries = if is_own { &client.queries } else { &client.watches };
+            let refusal = match queries.wait("".into(), caller.clone(), ask.clone(), wait).await {
                 Ok(answered) => return Ok(Reply::Answered(answered)),
                 Err(refusal @ Refusal::Denied(_)) => return Err(refusal),
                 Err(refusal) => refusal,

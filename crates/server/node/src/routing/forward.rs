@@ -86,6 +86,7 @@ impl Forwarded {
 
     /// Tries the servers in turn, until the deadline.
     async fn try_servers(&mut self) -> Result<Option<Reply>, Refusal> {
+        let _place = self.router.lanes.enter(&self.request, self.leader_wait).await?;
         let mut started = Instant::now();
         let mut failures = 0;
         let mut failing_since = None;

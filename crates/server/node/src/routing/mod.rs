@@ -10,6 +10,7 @@ pub(crate) mod calls;
 mod deltas;
 mod formats;
 mod forward;
+mod lanes;
 pub(crate) mod link;
 mod marks;
 pub(crate) mod members;
@@ -29,6 +30,7 @@ use tokio::time::Instant;
 
 pub(crate) use self::backoff::backoff;
 pub(crate) use self::forward::decode;
+use self::lanes::Lanes;
 pub(crate) use self::marks::Marks;
 pub use self::peers::{Fault, Peers};
 pub(crate) use self::sharing::SharedQueries;
@@ -101,6 +103,7 @@ pub(crate) struct Router {
     /// Without them, nothing is forwarded.
     peers: Option<Arc<dyn Peers>>,
     timeouts: Timeouts,
+    lanes: Lanes,
 }
 
 /// How a router reaches other nodes.
@@ -119,7 +122,7 @@ pub(crate) struct Timeouts {
 
 impl Router {
     pub(crate) fn new(local: Arc<Local>, route: Arc<dyn Route>, Links { peers, timeouts }: Links) -> Self {
-        Self { local, route, peers, timeouts }
+        Self { local, route, peers, timeouts, lanes: Lanes::new() }
     }
 
     /// Between half of `pause` and all of it.

@@ -26,6 +26,7 @@ async fn run(node: Weak<Node>, identities: Weak<Identities>) {
         node.datacenters.queries.sweep();
         if let Some(client) = node.role.client() {
             client.queries.sweep();
+            client.watches.sweep();
         }
         node.acl.sweep().await;
         if let Some(identities) = identities.upgrade() {

@@ -4,6 +4,7 @@ mod acl;
 mod certificates;
 mod config_entries;
 mod controller;
+mod crowding;
 mod datacenters;
 mod doctor;
 mod feed;

@@ -14,7 +14,7 @@ use crate::call::{Call, caller_with};
 use crate::render::{Content, Encoded, Form};
 use crate::reply::Refused;
 use crate::shared::Shared;
-use crate::stream::Peer;
+use crate::stream::{Peer, client_of};
 
 /// Who follows what.
 pub(super) struct Subscriber {
@@ -66,7 +66,7 @@ impl Subscriber {
             let request = Request {
                 datacenter: self.remote.clone().unwrap_or_default(),
                 caller: caller.clone(),
-                client: self.peer,
+                client: client_of(self.peer),
                 body: self.query(Some(cursor), Some(wait)),
             };
             let served = self.server.node.serve(request).await;

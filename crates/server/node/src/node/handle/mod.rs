@@ -129,6 +129,7 @@ impl Handle {
         self.0.datacenters.queries.end_waits();
         if let Some(client) = self.0.role.client() {
             client.queries.end_waits();
+            client.watches.end_waits();
         }
     }
 }
