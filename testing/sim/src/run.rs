@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate_node::Handle;
 use quorate_protocol::Role;
-use quorate_state::{CheckStatus, FORMAT_BASELINE, FORMAT_NEWEST, MEMBERSHIP_CHECK, State};
+use quorate_state::{CheckStatus, FORMAT_NEWEST, MEMBERSHIP_CHECK, State};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -396,8 +396,6 @@ impl Run {
     /// Whether leaders have done their duties: no server has an unfinished restore or a session that nobody renews, all
     /// use the expected format, and the catalog says that all nodes are alive.
     fn is_tidy(&self) -> bool {
-        // Nobody finalizes the upgrade of a cluster that the older release has started.
-        let format = if self.plan.is_about_feed { FORMAT_BASELINE } else { FORMAT_NEWEST };
         let mut states = self.cluster.servers().filter_map(|server| Some(server.node()?.inside(u64::MAX)?.state));
         let is_alive = |state: &State, machine: &Machine| {
             state.check(&machine.name, MEMBERSHIP_CHECK).is_some_and(|check| check.status == CheckStatus::Passing)
@@ -405,7 +403,7 @@ impl Run {
         states.all(|state| {
             state.restore_under_way().is_none()
                 && state.sessions().all(|session| session.ttl_ms == 0)
-                && state.format() == format
+                && state.format() == FORMAT_NEWEST
                 && self.cluster.machines.iter().all(|machine| is_alive(&state, machine))
         })
     }

@@ -22,6 +22,7 @@ pub(super) const PREPARATIONS: &[&str] = &[
     "acl token update -id=anonymous -templated-policy=builtin/dns",
     "acl auth-method create -name=m -type=jwt -config=@jwt.json -description=d",
     "acl binding-rule create -method=m -bind-name=x -description=d",
+    "acl policy create -name=to-undo",
     "snapshot save saved",
 ];
 

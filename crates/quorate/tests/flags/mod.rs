@@ -126,7 +126,7 @@ impl Stage {
             ("RULE", field("acl/binding-rules", "/0/ID")),
             ("KEY_INDEX", field("kv/a/b/c", "/0/ModifyIndex")),
             ("BEFORE_KEY", field("history/timeline", "/Restored/Index")),
-            ("ACL_INDEX", field("acl/binding-rules", "/0/ModifyIndex")),
+            ("ACL_INDEX", field("acl/policy/name/to-undo", "/ModifyIndex")),
             ("ENTRY_INDEX", field("config/service-defaults/web", "/ModifyIndex")),
             ("INTENTION_INDEX", field("config/service-intentions/b", "/ModifyIndex")),
         ]

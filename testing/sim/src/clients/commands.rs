@@ -5,20 +5,20 @@
 
 use std::time::Duration;
 
-use quorate_protocol::{Answer, Consistency, Query};
+use quorate_protocol::{Answer, Body, Consistency, Query, Reply, Txn, TxnAnswer};
 use quorate_state::{
-    KeyOperation, KeyValue, KeyVerb, LOCK_FLAGS, Operation, Response, Session, SessionId, SessionReference,
+    KeyOperation, KeyValue, KeyVerb, LOCK_FLAGS, Operation, Response, Session, SessionId, SessionReference, TxnOperation,
 };
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::Router;
 use super::home::finalize_upgrade;
 use super::locks::{create, new_session};
-use super::router::Write;
+use super::router::{Sent, Write};
 
 const KEY: &str = "command/.lock";
 const LOCK_DELAY: Duration = Duration::from_millis(1_500);
-/// For how long a read proves that the lock is held. Timestamps are rounded, so it is a little less than the delay.
+/// For how long a renewal proves that the lock is held. Timestamps are rounded, so it is a little less than the delay.
 const LEASE: Duration = Duration::from_millis(1_490);
 
 /// Runs commands until asked to stop.
@@ -31,10 +31,8 @@ pub async fn run_commands(client: u64, mut router: Router) {
             router.pause(200).await;
             continue;
         };
-        let verb =
-            KeyVerb::Lock(KeyValue { value: Box::default(), flags: LOCK_FLAGS }, SessionReference(id.to_string()));
         while !router.accounts.stopped()
-            && router.write(on_key(KEY, verb.clone())).await == Write::Answered(Response::Flag(false))
+            && router.write(on_key(KEY, lock(id))).await == Write::Answered(Response::Flag(false))
         {
             router.pause(200).await;
         }
@@ -43,10 +41,10 @@ pub async fn run_commands(client: u64, mut router: Router) {
     }
 }
 
-/// Runs one command, for as long as reads show the lock as held.
+/// Runs one command, for as long as its lease is renewed.
 async fn run(client: u64, id: SessionId, router: &mut Router) {
     let mut until = Instant::now() + LEASE;
-    if timeout_at(until, holder(router)).await != Ok(Some(id)) {
+    if timeout_at(until, renew(id, router)).await != Ok(true) {
         return;
     }
     let position = router.accounts.begin_hold(KEY, client);
@@ -54,13 +52,25 @@ async fn run(client: u64, id: SessionId, router: &mut Router) {
         let renewal = async {
             router.pause(200).await;
             let sent = Instant::now();
-            (holder(router).await == Some(id)).then_some(sent)
+            renew(id, router).await.then_some(sent)
         };
         let Ok(Some(sent)) = timeout_at(until, renewal).await else { break };
         until = sent + LEASE;
     }
     sleep_until(until).await;
     router.accounts.end_hold(position);
+}
+
+/// Whether a transaction that changes nothing finds the lock held by this session.
+async fn renew(id: SessionId, router: &mut Router) -> bool {
+    let verbs = [KeyVerb::CheckSession(SessionReference(id.to_string())), lock(id)];
+    let operations = verbs.map(|verb| TxnOperation::Key(KeyOperation { key: KEY.into(), verb })).into();
+    let txn = Txn { operations, places: vec![0, 1], writes: true, ..Txn::default() };
+    matches!(router.send(Body::Txn(txn)).await, Sent::Answered(Reply::Txn(TxnAnswer { outcome: Ok(_), .. })))
+}
+
+fn lock(id: SessionId) -> KeyVerb {
+    KeyVerb::Lock(KeyValue { value: Box::default(), flags: LOCK_FLAGS }, SessionReference(id.to_string()))
 }
 
 /// Takes the lock from whoever has it, again and again.

@@ -176,7 +176,7 @@ pub(crate) enum Command {
     #[command(
         after_help = "The lock is the key PREFIX/.lock. If it is lost, the command and all that it started are ended. If\n\
         this program is killed, so is the command, and the lock is free again within 45 s. A holder that\n\
-        can't reach the servers for 9 s ends its command, before anybody else can get the lock.\n\n\
+        can't write to the servers for 9 s ends its command, before anybody else can get the lock.\n\n\
         The command gets CONSUL_LOCK_HELD=true, and in QUORATE_FENCING_TOKEN a number that is higher than that\n\
         of any earlier holder in this cluster. Pass it to what you write to, in case this machine freezes.\n\
         Ctrl-Z has no effect.\n\n\

@@ -1,19 +1,27 @@
 //! Decides for how long a holder may go on.
 //!
-//! A consistent read that shows the lock as held proves that the session was alive when the read was sent. Whenever it
-//! ends after that, nobody gets the lock for the lock delay. So the holder stops early enough to be done within the lock
-//! delay of its last such read. That holds whatever fails in between, without any guess at how soon that is noticed.
+//! The holder regularly sends a transaction that changes nothing, and fails unless it has the lock. If that succeeds,
+//! whatever ends the lock comes later in the log, and nobody gets the lock for the lock delay after that. So the holder
+//! stops early enough to be done within the lock delay of its last such transaction. That holds whatever fails in
+//! between, without any guess at how soon that is noticed.
+//!
+//! A read would not do. It shows the lock as held while the entry that ends it waits for a slow disk, and the lock
+//! delay counts from that entry's timestamp.
 
 use std::time::Duration;
 
 use quorate_agent::run::GRACE;
-use quorate_api::client::Error;
-use tokio::time::{Instant, sleep, timeout_at};
+use quorate_api::client::{Error, Query};
+use quorate_api::{TxnKv, TxnOperation, TxnResult};
+use quorate_state::{LOCK_FLAGS, SEMAPHORE_FLAGS};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::holding::{Holding, HoldingError};
 use super::semaphore;
 
-/// How often the lease is renewed, and a failed read is retried.
+/// How often the lease is renewed.
+const RENEWAL: Duration = Duration::from_secs(2);
+/// How soon a failed request is retried.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// With the default of three retries, the lock delay is Consul's 15 s.
 const LOCK_DELAY_MIN: Duration = Duration::from_secs(12);
@@ -26,7 +34,7 @@ const MARGIN: Duration = Duration::from_secs(1);
 pub(crate) struct Lease {
     /// Higher than that of any holder that had lost or released it before.
     pub(super) fencing_token: u64,
-    /// When the read was sent that showed it.
+    /// When the transaction was sent that showed it.
     since: Instant,
 }
 
@@ -40,8 +48,8 @@ impl Holding<'_> {
     pub(super) async fn lease(&self) -> Result<Lease, HoldingError> {
         loop {
             let since = Instant::now();
-            let fencing_token = self.fencing_token(0).await?.1.ok_or(HoldingError::NotHeld)?;
-            if since.elapsed() < 2 * INTERVAL {
+            let fencing_token = self.prove().await?.ok_or(HoldingError::NotHeld)?;
+            if since.elapsed() < RENEWAL {
                 return Ok(Lease { fencing_token, since });
             }
         }
@@ -55,19 +63,38 @@ impl Holding<'_> {
         }
     }
 
-    /// These reads don't block, because to a blocking query an agent that hangs looks like a key that doesn't change.
+    /// Returns when the lock is lost, or no renewal has succeeded for `duration`.
     async fn renew(&self, mut since: Instant, duration: Duration) {
+        let mut next = since + RENEWAL;
         loop {
-            let reading = async {
-                sleep(INTERVAL).await;
-                (Instant::now(), self.fencing_token(0).await)
+            let proving = async {
+                sleep_until(next).await;
+                (Instant::now(), self.prove().await)
             };
-            match timeout_at(since + duration, reading).await {
-                Ok((sent, Ok((_, Some(_))))) => since = sent,
-                Ok((_, Err(_))) => {}
-                Ok((_, Ok((_, None)))) | Err(_) => return,
+            match timeout_at(since + duration, proving).await {
+                Ok((sent, Ok(Some(_)))) => (since, next) = (sent, sent + RENEWAL),
+                Ok((_, Err(_))) => next = Instant::now() + INTERVAL,
+                Ok((_, Ok(None))) | Err(_) => return,
             }
         }
+    }
+
+    /// Sends the transaction. Returns the fencing token if this session is a holder.
+    async fn prove(&self) -> Result<Option<u64>, Error> {
+        let (own, flags) = match self.limit {
+            1 => (self.key.clone(), LOCK_FLAGS),
+            _ => (semaphore::contender(self, self.session), SEMAPHORE_FLAGS),
+        };
+        let step = |verb: &str, key: &str| TxnKv { verb: verb.to_owned(), key: key.to_owned(), ..TxnKv::default() };
+        let steps = [
+            TxnKv { session: self.session.to_owned(), ..step("check-session", &own) },
+            TxnKv { session: self.session.to_owned(), flags, ..step("lock", &own) },
+            step("get", &self.key),
+        ];
+        let steps = steps.map(|kv| TxnOperation { kv: Some(kv), ..TxnOperation::default() });
+        let answer = self.client.txn(&steps, &Query::default()).await?;
+        let Some(TxnResult::Kv(pair)) = answer.results.into_iter().flatten().last() else { return Ok(None) };
+        Ok((self.limit == 1 || semaphore::is_listed(self, &pair)).then_some(pair.modify_index))
     }
 
     /// Notices a change of the lock's key immediately.
@@ -75,8 +102,8 @@ impl Holding<'_> {
         let mut index = 0;
         let mut failures = 0;
         loop {
-            match self.fencing_token(index).await {
-                Ok((seen, Some(_))) => {
+            match self.is_held(index).await {
+                Ok((seen, true)) => {
                     index = seen;
                     failures = 0;
                 }
@@ -85,17 +112,15 @@ impl Holding<'_> {
                     index = 0;
                     sleep(INTERVAL).await;
                 }
-                Ok((_, None)) | Err(_) => return,
+                Ok((_, false)) | Err(_) => return,
             }
         }
     }
 
-    /// Waits for a change after `index`. Returns the answer's index, and the token if this session is a holder.
-    async fn fencing_token(&self, index: u64) -> Result<(u64, Option<u64>), Error> {
+    /// Waits for a change after `index`. Returns the answer's index, and whether the key names this session.
+    async fn is_held(&self, index: u64) -> Result<(u64, bool), Error> {
         let (seen, pair) = self.read(index).await?;
-        let Some(pair) = pair else { return Ok((seen, None)) };
-        let is_holder =
-            if self.limit > 1 { semaphore::is_holder(self, &pair).await? } else { pair.session == self.session };
-        Ok((seen, is_holder.then_some(pair.modify_index)))
+        let Some(pair) = pair else { return Ok((seen, false)) };
+        Ok((seen, if self.limit > 1 { semaphore::is_listed(self, &pair) } else { pair.session == self.session }))
     }
 }

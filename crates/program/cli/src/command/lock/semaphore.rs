@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_api::client::{Consistency, Delete, Error, PutCondition, Query, Write};
+use quorate_api::client::{Delete, Error, PutCondition, Query, Write};
 use quorate_api::{Bytes64, KvPair, TxnKv, TxnOperation};
 use quorate_state::{SEMAPHORE_FLAGS, parse_id};
 use serde::{Deserialize, Serialize};
@@ -137,14 +137,9 @@ async fn put(holding: &Holding<'_>, slots: &Slots, modify_index: u64) -> Result<
     holding.put(&holding.key, &slots.to_json(), &write).await
 }
 
-/// Whether the semaphore's key lists this session, and the session lives.
-pub(super) async fn is_holder(holding: &Holding<'_>, pair: &KvPair<'_>) -> Result<bool, Error> {
-    if !slots(pair).is_some_and(|slots| slots.holders.contains_key(holding.session)) {
-        return Ok(false);
-    }
-    let query = Query { consistency: Consistency::Consistent, ..Query::default() };
-    let own = holding.client.kv_get(&contender(holding, holding.session), &query).await?;
-    Ok(own.value.is_some_and(|own| own.session == holding.session))
+/// Whether the semaphore's key lists this session.
+pub(super) fn is_listed(holding: &Holding<'_>, pair: &KvPair<'_>) -> bool {
+    slots(pair).is_some_and(|slots| slots.holders.contains_key(holding.session))
 }
 
 /// Whether all slots are free.
@@ -172,6 +167,7 @@ pub(super) async fn withdraw(holding: &Holding<'_>) {
     let _ = holding.client.kv_delete(&contender(holding, holding.session), Delete::Key).await;
 }
 
-fn contender(holding: &Holding<'_>, session: &str) -> String {
+/// The key that shows whether a session still lives.
+pub(super) fn contender(holding: &Holding<'_>, session: &str) -> String {
     format!("{}{session}", holding.prefix)
 }
