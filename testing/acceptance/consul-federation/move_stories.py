@@ -29,7 +29,7 @@ class Site:
         return self.serving[0]
 
     def start(self, binary, count: int, **changes) -> list[Member]:
-        first = self.stage.add_server(binary, self.name, bootstrap=None, bootstrap_expect=count, **self.changes, **changes)
+        first = self.stage.add_server(binary, self.name, bootstrap=count == 1 or None, bootstrap_expect=count, **self.changes, **changes)
         return [first, *(self.stage.add_follower(first) for _ in range(count - 1))]
 
     def start_consul(self, **changes) -> list[Member]:

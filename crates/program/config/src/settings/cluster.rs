@@ -83,6 +83,10 @@ const ANY_PORT: u16 = 1;
 /// The minimum pause between join attempts, since each attempt makes DNS lookups.
 const RETRY_INTERVAL_MIN: GoDuration = GoDuration(GoDuration::SECOND.0 / 10);
 
+/// The sample configuration has this value, and overrides the files whose names come before its own.
+const ALONE_IN_MIGRATION: &str = "with 1, each server that has migrate_from_consul may start a cluster of its own; \
+    remove it here, or set the number of new servers. If there is only one, also set bootstrap = true";
+
 impl Resolver<'_> {
     pub(super) fn cluster(&self) -> ClusterSettings {
         if self.is_dev && self.flag("server") == Some(false) {
@@ -106,6 +110,9 @@ impl Resolver<'_> {
             allows_remote_exec: !self.flag("disable_remote_exec").unwrap_or(true),
             autopilot: self.autopilot(),
         };
+        if cluster.migrates_from_consul && cluster.servers_expected == 1 && !self.is_dev && !self.is_on("bootstrap") {
+            self.report("bootstrap_expect", ALONE_IN_MIGRATION);
+        }
         match self.is_on_for_server("read_replica") {
             true if is_alone || !cluster.has_other_servers() => {
                 self.report("read_replica", "this server starts a cluster alone, so it must vote");

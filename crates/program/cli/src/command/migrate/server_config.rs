@@ -124,6 +124,9 @@ fn config(old: &Merged, running: &Running, servers: u8) -> (Value, Vec<String>) 
     let known = old.get("retry_join").and_then(|entry| entry.value.as_array()).into_iter().flatten().cloned();
     set("retry_join", known.chain(running.servers.iter().map(|address| json!(address))).collect());
     set("bootstrap_expect", servers.into());
+    if servers == 1 {
+        set("bootstrap", true.into());
+    }
     set("data_dir", "/var/lib/quorate".into());
     set("migrate_from_consul", true.into());
     // Its default depends on Consul's release, and on auto_encrypt.
