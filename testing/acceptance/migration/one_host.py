@@ -27,7 +27,7 @@ from lib import dns
 from lib.agents import DNS_PORT, wait_until
 from lib.checks import SECONDS_MAX, run_all, same
 from secured import FIRST_KEY, HOST, MANAGER, READS_CATALOG, SERVERS, create_token, get, metric, put, request
-from server import LOG_LINES_SHOWN, QUORATE_BIN
+from server import DIE_WITH_PARENT, LOG_LINES_SHOWN, QUORATE_BIN
 from systemd.machine import Machine
 
 OPERATING = HERE.parents[2] / "docs/operating"
@@ -427,6 +427,51 @@ def consul_returns_if_quorate_is_down(cluster: Cluster) -> None:
     same(sorted(get(HOST, "agent/services")), services)
 
 
+def a_host_that_was_off_during_the_switch_moves(cluster: Cluster) -> None:
+    """Its agent of Consul then has no servers. If it runs, it can't check a token. If it starts, it gets no certificate."""
+    machine, consul, new = cluster.machine, next(iter(cluster.servers)), "127.0.0.11"
+    cluster.migrate("host-back", 0, "runs Consul")
+    machine.must("systemctl", "kill", "--signal=STOP", "consul")
+    machine.put("/etc/consul.d/new.json", json.dumps({"retry_join": [new]}))
+    (key,) = json.loads((machine.outside / f"s{SERVERS.index(consul) + 1}/serf/local.keyring").read_text())
+    settings = secured.SERVER | {"encrypt": key, "bootstrap": True, "bootstrap_expect": 1, "migrate_from_consul": True}
+    (machine.outside / "successor.json").write_text(json.dumps(settings))
+    flags = ["-config-file=successor.json", "-node=q1", "-data-dir=q1", f"-bind={new}", f"-client={new}"]
+    with (machine.outside / "q1.log").open("w") as log:
+        server = subprocess.Popen([*DIE_WITH_PARENT, QUORATE_BIN, "agent", *flags], cwd=machine.outside, stdout=log, stderr=log)
+
+    def migrate(*words: str) -> subprocess.CompletedProcess:
+        command = [QUORATE_BIN, "migrate", *words, f"-http-addr={new}:8500", f"-token={MANAGER}"]
+        return subprocess.run(command, capture_output=True, text=True, check=False)
+
+    def is_ready() -> bool:
+        request(consul, "PUT", "agent/force-leave/host")
+        return migrate("rehearse", f"-compare-addr={consul}:8500").returncode == 0 and "In the way: nothing" in migrate("check").stdout
+
+    try:
+        wait_until(is_ready, SECONDS_MAX, "nothing was in the way", 0.5)
+    finally:
+        print(migrate("check").stdout)
+    kills = " ".join(f"{address}) kill -9 {process.pid};;" for address, process in cluster.servers.items())
+    accepted = re.findall(r"-accept-loss=[\w.-]+", migrate("check").stdout)
+    switched = migrate("switch", f"-stop-command=case $MIGRATE_HOST in {kills} esac", *accepted)
+    assert switched.returncode == 0, switched
+    machine.must("systemctl", "kill", "--signal=CONT", "consul")
+    wait_until(lambda: "Run `quorate migrate host` there" in migrate("status").stderr, SECONDS_MAX, "it was stranded", 0.2)
+    wait_until(lambda: "No known Consul servers" in request(HOST, "GET", "status/leader")[1], SECONDS_MAX, "it knew that", 0.2)
+    cluster.migrate("host", 0, "Consul's agent has no servers", "runs Quorate")
+    same(get(HOST, "status/leader"), f"{new}:8300")
+
+    machine.must("systemctl", "stop", "consul")
+    machine.must("quorate", "operator", "hand-back", "-force", "-data-dir=/opt/consul")
+    machine.must("bash", "-ec", "rm /etc/systemd/system/consul.service.d/quorate.conf; systemctl daemon-reload")
+    machine.must("systemctl", "start", "--no-block", "consul")
+    wait_until(lambda: machine.show("consul", "MainPID") != "0", SECONDS_MAX, "Consul was starting", 0.2)
+    cluster.migrate("host", 0, "Consul's agent has no servers", "runs Quorate")
+    wait_until(lambda: get(new, "catalog/service/web"), SECONDS_MAX, "its services were back")
+    server.kill()
+
+
 STEPS = [
     the_plan_changes_nothing,
     the_plan_foresees_failures,
@@ -448,6 +493,7 @@ STEPS = [
     a_server_gets_the_settings_of_consuls,
     the_agent_outlasts_consuls_leader,
     consul_returns_if_quorate_is_down,
+    *([a_host_that_was_off_during_the_switch_moves] if os.environ.get("LONG") else []),
 ]
 
 

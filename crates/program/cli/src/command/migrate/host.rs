@@ -103,8 +103,7 @@ pub(super) async fn run(goal: Program, flags: &HostFlags, agent: &dyn Agent) -> 
     }
 
     let process = local.process().await.map_err(failed)?;
-    let before =
-        Holdings::read(&local.client).await.map_err(|error| failed(format!("can't ask the agent: {error}")))?;
+    let before = local.holdings().await.map_err(|error| failed(format!("can't ask the agent: {error}")))?;
     if before.program == goal {
         if acts {
             local.tidy(goal).await.map_err(failed)?;
@@ -135,6 +134,16 @@ fn lock(unit: &Unit) -> Result<std::fs::File, String> {
 impl Local<'_> {
     async fn process(&self) -> Result<Process, String> {
         self.unit.process().await?.ok_or_else(|| format!("{} is not running; start it first", self.unit.name))
+    }
+
+    /// With `auto_encrypt` or `auto_config`, Consul's agent doesn't finish starting without servers, and answers nothing.
+    async fn holdings(&self) -> Result<Holdings, String> {
+        match Holdings::read_even_if_stranded(&self.client).await {
+            Err(_) if !self.lasting.exists() && self.unit.property("ActiveState").await? == "activating" => {
+                Ok(Holdings::stranded())
+            }
+            read => read,
+        }
     }
 
     async fn carry_out(&self, plan: &Plan, before: &Holdings) -> Result<(), Failure> {
@@ -222,7 +231,7 @@ impl Local<'_> {
             self.hand_back(Path::new(directory), false).await?;
             self.set_lasting(None).await?;
             self.start().await?;
-            let running = self.verify(|_| Ok(())).await?;
+            let running = self.verify(Holdings::check_servers).await?;
             let process = self.process().await?;
             checks::restore(&self.client, &running, Path::new(directory), (process.user, process.group)).await?;
             Ok(running)
@@ -275,18 +284,21 @@ impl Local<'_> {
         unit::reload().await
     }
 
-    /// Waits until the agent reaches its servers, and passes a check. Gives up early if it has exited.
+    /// Waits until the agent reaches its servers, and passes a check. Gives up early if it has exited. If Consul's finds
+    /// no servers in time, the check decides whether that will do.
     async fn verify(&self, check: impl Fn(&Holdings) -> Result<(), String>) -> Result<Holdings, Unready> {
         let deadline = Instant::now() + self.timeout;
         loop {
-            let problem = match Holdings::read(&self.client).await.and_then(|it| check(&it).map(|()| it)) {
-                Ok(holdings) => return Ok(holdings),
+            let is_late = Instant::now() >= deadline;
+            let problem = match self.holdings().await.and_then(|it| check(&it).map(|()| it)) {
+                Ok(holdings) if !holdings.is_stranded || is_late => return Ok(holdings),
+                Ok(_) => "it knows no servers".to_owned(),
                 Err(problem) => problem,
             };
             if self.unit.property("Result").await? != "success" {
                 return Err(Unready::Exited);
             }
-            if Instant::now() >= deadline {
+            if is_late {
                 return Err(format!("the new agent is not ready after {:?}: {problem}", self.timeout).into());
             }
             sleep(POLL_INTERVAL).await;

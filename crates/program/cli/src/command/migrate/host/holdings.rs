@@ -12,9 +12,14 @@ use crate::command::migrate::servers::read_json;
 /// An agent that is starting may hold a request for longer. It is then asked again.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
+/// What Consul's agent says about any request for its servers if gossip knows no live one.
+const NO_SERVERS: &str = "No known Consul servers";
+
 pub(super) struct Holdings {
     pub(super) program: Program,
-    /// `/v1/agent/self`.
+    /// Whether it is Consul's agent, and has no servers. Its sessions are then unknown.
+    pub(super) is_stranded: bool,
+    /// `/v1/agent/self`; null if it is stranded and doesn't say, as with ACLs.
     pub(super) agent: Value,
     /// By id.
     pub(super) services: BTreeMap<String, Value>,
@@ -25,6 +30,32 @@ pub(super) struct Holdings {
 }
 
 impl Holdings {
+    /// Fails unless the agent reaches a leader, or is Consul's and has no servers at all, as after a switch that it missed.
+    pub(super) async fn read_even_if_stranded(client: &Client) -> Result<Self, String> {
+        let problem = match Self::read(client).await {
+            Ok(holdings) => return Ok(holdings),
+            Err(problem) => problem,
+        };
+        if !read_json(client, "status/leader", TIMEOUT).await.is_err_and(|error| error.contains(NO_SERVERS)) {
+            return Err(problem);
+        }
+        let read = async |path| read_json(client, path, TIMEOUT).await.unwrap_or_default();
+        let by_id = async |path| quorate_json::from_value(read(path).await).unwrap_or_default();
+        let agent = read("agent/self").await;
+        Ok(Self {
+            services: by_id("agent/services").await,
+            checks: by_id("agent/checks").await,
+            agent,
+            ..Self::stranded()
+        })
+    }
+
+    /// An agent of Consul without servers, of which nothing else is known.
+    pub(super) fn stranded() -> Self {
+        let (services, checks, sessions) = Default::default();
+        Self { program: Program::Consul, is_stranded: true, agent: Value::Null, services, checks, sessions }
+    }
+
     /// Fails unless the agent reaches a leader.
     pub(super) async fn read(client: &Client) -> Result<Self, String> {
         let read =
@@ -45,6 +76,7 @@ impl Holdings {
         let sessions = sessions.filter(|(_, ids)| !ids.iter().any(is_critical)).collect();
         Ok(Self {
             program: if is_ours { Program::Quorate } else { Program::Consul },
+            is_stranded: false,
             services: by_id("agent/services").await?,
             checks,
             sessions,
@@ -52,12 +84,20 @@ impl Holdings {
         })
     }
 
-    /// Fails unless `after` is the same node.
+    pub(super) fn check_servers(&self) -> Result<(), String> {
+        if self.is_stranded { Err("it knows no servers".to_owned()) } else { Ok(()) }
+    }
+
+    /// Fails unless `after` is the same node, and has servers if this one had.
     pub(super) fn check_node(&self, after: &Self, expected: Program) -> Result<(), String> {
         if after.program != expected {
             return Err(format!("{:?} answers", after.program));
         }
-        if after.agent["Config"]["NodeID"] != self.agent["Config"]["NodeID"] {
+        if !self.is_stranded {
+            after.check_servers()?;
+        }
+        let is_known = !self.agent.is_null() && !after.agent.is_null();
+        if is_known && after.agent["Config"]["NodeID"] != self.agent["Config"]["NodeID"] {
             return Err("it has a different node id".to_owned());
         }
         Ok(())

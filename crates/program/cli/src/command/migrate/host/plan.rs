@@ -60,13 +60,17 @@ impl Plan {
             ..Self::default()
         };
         let answering = text(&now.agent["Config"]["NodeName"]);
-        if answering != settings.node.name {
+        if answering != settings.node.name && !now.agent.is_null() {
             return Err(format!("the unit runs node {:?}, but -http-addr leads to {answering:?}", settings.node.name));
         }
         let bound = local.unit.property("BoundBy").await?;
         if !bound.is_empty() {
             plan.obstacles
                 .push(format!("{bound}: systemd would stop these units with the agent; remove their BindsTo="));
+        }
+        if now.is_stranded {
+            let unknown = if now.agent.is_null() { "services, checks and sessions" } else { "sessions" };
+            plan.warnings.push(format!("Consul's agent has no servers, so its {unknown} can't be compared afterwards"));
         }
         plan.add_tokens(&settings);
         plan.add_checks(&settings, now);
