@@ -60,6 +60,8 @@ pub enum Step {
     Hold,
     /// Stops Consul's servers of these names.
     Stop(String),
+    /// Watches whether the servers of these names stay stopped.
+    Watch(String),
     /// Takes Consul's quorum away. From here on, writes fail until the switch is complete.
     Fence,
     /// Takes the last snapshot of the server with this name.

@@ -22,6 +22,7 @@ mod finish;
 mod listing;
 mod losses;
 mod obstacles;
+mod restarts;
 mod run;
 mod settings;
 mod spellings;

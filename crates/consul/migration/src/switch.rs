@@ -1,4 +1,4 @@
-//! From Consul's servers to Quorate's: hold, fence, copy, release.
+//! From Consul's servers to Quorate's: try the stop command, hold, fence, copy, release.
 
 use std::net::SocketAddr;
 use std::slice;
@@ -22,7 +22,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 impl<C: Cluster> Run<'_, C> {
     /// Moves the cluster to Quorate's servers, from wherever an earlier run ended. After an error, call [`Self::release`].
     pub async fn switch(&mut self) -> Result<Outcome, Error> {
-        let overview = self.cluster.overview().await?;
+        let mut overview = self.cluster.overview().await?;
         match overview.phase {
             Phase::Consul | Phase::ToQuorate => {}
             Phase::Quorate => return self.conclude(overview.epoch, Fence::from_note(&overview.note), None).await,
@@ -33,34 +33,43 @@ impl<C: Cluster> Run<'_, C> {
             }
         }
         let resumed = self.resumable(&overview).await?;
+        if let Some(fence) = &resumed {
+            // The run that stopped them has compared their settings.
+            overview.members.retain(|member| fence.spare.iter().all(|spare| spare.address != member.address));
+        }
         // While Consul has no quorum, nothing is worth waiting for.
         let has_quorum = match &resumed {
             Some(fence) => self.running(&fence.partners).await?.len() == fence.partners.len(),
             None => true,
         };
         let locks = if has_quorum { self.require_ready(&overview).await? } else { Vec::new() };
+        // An earlier run that is in its second hold, or has gone further, has tried the stop command.
+        let is_tried = resumed.is_some() && overview.phase.is_moving() || !has_quorum;
+        let (epoch, fence) = match resumed {
+            Some(fence) => (overview.epoch, fence),
+            None => self.stop_spare(&overview).await?,
+        };
+        if !is_tried {
+            self.try_stop_command(&fence).await?;
+        }
         if !has_quorum {
             self.cluster.show(Step::Fence);
         }
 
         self.cluster.show(Step::Hold);
         let began = Instant::now();
-        let note = resumed.as_ref().map(Fence::to_note).unwrap_or_default();
-        let epoch = self.advance(overview.epoch, Phase::ToQuorate, note).await?;
-        if has_quorum {
-            self.drain(epoch).await?;
-        }
-        let fence = match resumed {
-            Some(fence) => fence,
-            None => self.narrow(&overview).await?,
-        };
         let epoch = self.advance(epoch, Phase::ToQuorate, fence.to_note()).await?;
         if has_quorum {
+            self.drain(epoch).await?;
             // Without an answer, all of them get a lock delay, which is safe.
             let _ = self.cluster.find_lock_delays(epoch, fence.survivor.address, locks).await;
             self.cluster.show(Step::Fence);
         }
         self.stop(&fence.partners).await?;
+        if has_quorum && fence.spare.is_empty() {
+            // The stop command has not been tried yet.
+            self.require_no_restart(&fence.partners).await?;
+        }
         self.copy(epoch, &fence).await?;
 
         self.cluster.show(Step::Release);
@@ -71,10 +80,31 @@ impl<C: Cluster> Run<'_, C> {
     /// The fence of an earlier run, if it still stands.
     async fn resumable(&self, overview: &Overview) -> Result<Option<Fence>, Error> {
         let Some(fence) = Fence::from_note(&overview.note) else { return Ok(None) };
+        Ok(self.stands(&fence).await?.then_some(fence))
+    }
+
+    async fn stands(&self, fence: &Fence) -> Result<bool, Error> {
         let survivor = self.cluster.examine(fence.survivor.address, Depth::Local).await?;
-        let stands = matches!(survivor, Finding::Running(view) if fence.verify(&view).is_ok())
-            && self.running(&fence.spare).await?.is_empty();
-        Ok(stands.then_some(fence))
+        Ok(matches!(survivor, Finding::Running(view) if fence.verify(&view).is_ok())
+            && self.running(&fence.spare).await?.is_empty())
+    }
+
+    /// Leaves Consul with a bare majority, during a hold of its own. Returns the epoch after that hold.
+    async fn stop_spare(&mut self, overview: &Overview) -> Result<(u64, Fence), Error> {
+        self.cluster.show(Step::Hold);
+        let epoch = self.advance(overview.epoch, Phase::ToQuorate, String::new()).await?;
+        self.drain(epoch).await?;
+        let fence = self.narrow(overview).await?;
+        Ok((self.advance(epoch, Phase::Consul, fence.to_note()).await?, fence))
+    }
+
+    /// Makes sure that the spare servers stay down, while Consul serves.
+    async fn try_stop_command(&self, fence: &Fence) -> Result<(), Error> {
+        self.require_no_restart(&fence.spare).await?;
+        if !self.stands(fence).await? {
+            return Err(Error::Failed("Consul's servers have changed meanwhile".to_owned()));
+        }
+        Ok(())
     }
 
     /// Waits until no agent has a write under way, which would fail when its server stops.
@@ -92,7 +122,7 @@ impl<C: Cluster> Run<'_, C> {
         }
     }
 
-    /// Leaves Consul with a bare majority.
+    /// Stops the spare servers, and has the leader prove that it still leads.
     async fn narrow(&self, overview: &Overview) -> Result<Fence, Error> {
         let leader = consul_leader(self.cluster, overview).await.map_err(|error| Error::Failed(error.to_string()))?;
         let peers = view(self.cluster, leader, Depth::Local).await?.peers;
@@ -156,7 +186,7 @@ impl<C: Cluster> Run<'_, C> {
         Ok(view)
     }
 
-    /// Stops the survivor, which would go on answering stale reads.
+    /// Stops the survivor, which would go on answering stale reads, and makes sure that no server comes back.
     async fn conclude(
         &mut self,
         mut epoch: u64,
@@ -165,19 +195,20 @@ impl<C: Cluster> Run<'_, C> {
     ) -> Result<Outcome, Error> {
         if let Some(fence) = fence {
             self.stop(slice::from_ref(&fence.survivor)).await?;
+            self.keep_stopped(&Vec::from_iter(fence.others().chain([&fence.survivor]).cloned())).await?;
             epoch = self.advance(epoch, Phase::Quorate, String::new()).await?;
         }
         Ok(Outcome { held, unaware: self.await_agents(epoch).await? })
     }
 
     /// Those of these servers that are not known to have stopped.
-    async fn running(&self, servers: &[RaftPeer]) -> Result<Vec<SocketAddr>, Error> {
+    pub(crate) async fn running(&self, servers: &[RaftPeer]) -> Result<Vec<SocketAddr>, Error> {
         let findings = servers.iter().zip(examine_all(self.cluster, servers).await?);
         Ok(findings.filter(|(_, finding)| *finding != Finding::Stopped).map(|(server, _)| server.address).collect())
     }
 
     /// Also runs the command for a server that is down already, since it may be about to restart.
-    async fn stop(&self, servers: &[RaftPeer]) -> Result<(), Error> {
+    pub(crate) async fn stop(&self, servers: &[RaftPeer]) -> Result<(), Error> {
         let Some(names) = listed(servers.iter().map(|server| &server.name)) else { return Ok(()) };
         self.cluster.show(Step::Stop(names));
         join_all(servers.iter().map(|server| self.stop_one(server))).await.into_iter().collect()

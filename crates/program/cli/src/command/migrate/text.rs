@@ -15,6 +15,7 @@ pub(super) fn step(step: &Step) -> String {
         Step::AwaitLockDelays => "Waiting for lock delays to end; requests go on".to_owned(),
         Step::Hold => "Holding requests".to_owned(),
         Step::Stop(names) => format!("Stopping Consul on {names}"),
+        Step::Watch(names) => format!("Making sure that Consul stays down on {names}"),
         Step::Fence => "Taking Consul's quorum away; from here on, Ctrl-C is ignored".to_owned(),
         Step::Save(name) => format!("Saving Consul's last state from {name}"),
         Step::AwaitStepDown(name) => format!("Waiting for {name} to step down, because it has an unfinished write"),
