@@ -1,6 +1,8 @@
-"""Settings that differ, and a host that misses whole steps. Requests would fail, so there is no load."""
+"""Settings that differ, a supervisor that restarts Consul, and a host that misses whole steps. Requests would fail, so there is no load."""
 
+import contextlib
 import json
+import threading
 
 import stories
 from lib.agents import Agent, wait_until
@@ -70,20 +72,66 @@ def denials_that_depend_on_case_and_hosts_that_have_left_are_losses(stage: Stage
     stage.await_ready()
 
 
-def a_host_and_a_server_miss_the_way_back(stage: Stage, _: None) -> None:
+@contextlib.contextmanager
+def supervised(stage: Stage, servers: list[Agent]):
+    """Starts each of these servers again a second after it has ended. Those end with their threads."""
+    is_over = threading.Event()
+
+    def supervise(server: Agent) -> None:
+        while not is_over.wait(0.01):
+            if not server.is_running() and not is_over.wait(1):
+                stage.start_server(server)
+
+    threads = [threading.Thread(target=supervise, args=[server]) for server in servers]
+    originals = [server.process for server in servers]
+    for thread in threads:
+        thread.start()
+    try:
+        yield
+    finally:
+        is_over.set()
+        for thread in threads:
+            thread.join()
+        for server, original in zip(servers, originals, strict=True):
+            if server.process is not original:
+                server.kill()
+
+
+def a_supervisor_that_restarts_consul_stops_the_switch(stage: Stage, _: None) -> None:
+    with supervised(stage, stage.consul):
+        stage.expect(SWITCH, 1, "running again; the stop command must prevent restarts", "uses Consul's servers")
+        same(put(stage.agents[0].address, "kv/after/restart"), True)
+    stage.start_consul()
+    stage.await_ready()
+    assert_uses(stage, stage.consul)
+
+
+def a_server_that_returns_after_the_switch_is_stopped_and_reported(stage: Stage, _: None) -> None:
+    leader = next(it for it in stage.consul if get(it.address, "status/leader").startswith(it.address))
+    with supervised(stage, [leader]):
+        # Consul may hang if it gets SIGTERM while it starts.
+        kill = 'kill -9 $(cat "$PID_FILES/$MIGRATE_HOST.pid") || true'
+        stage.expect(f"switch -stop-command='{kill}'", 1, f"{leader.name} may have run again after the switch", "uses Quorate's servers")
+    assert get(stage.servers[0].address, "kv/after/restart")
+
+
+def all_hosts_and_a_server_miss_the_way_back(stage: Stage, _: None) -> None:
     stage.follow("Switch")
     stale = stage.servers[-1]
     stale.kill()
-    host = take_down(stage)
+    # So nobody can tell the first one that returns.
+    hosts = [take_down(stage) for _ in list(stage.agents)]
     stage.start_empty_consul()
     stage.await_output("check", f"{stale.name}: these Quorate servers have failed")
     stage.shell(f"quorate force-leave {stale.name}").check_returncode()
     stage.await_ready()
     stage.follow("Go back")
+    stories.assert_consul_lists_its_servers(stage)
     for server in stage.servers[:-1]:
         server.kill()
-    bring_up(stage, host, stage.consul)
-    stage.agents.append(host)
+    for host in hosts:
+        bring_up(stage, host, stage.consul)
+        stage.agents.append(host)
     stale.start()
     wait_until(lambda: get(host.address, f'agent/members?filter=Name=="{stale.name}"+and+Status==1'), SECONDS_MAX, "it was back")
     stage.agents.append(stage.start_agent())
@@ -115,6 +163,8 @@ STEPS = [
     the_servers_have_rehearsed,
     settings_that_differ_or_are_not_known_are_losses,
     denials_that_depend_on_case_and_hosts_that_have_left_are_losses,
-    a_host_and_a_server_miss_the_way_back,
+    a_supervisor_that_restarts_consul_stops_the_switch,
+    a_server_that_returns_after_the_switch_is_stopped_and_reported,
+    all_hosts_and_a_server_miss_the_way_back,
     a_host_misses_the_switch_and_the_finish_and_consul_comes_back,
 ]

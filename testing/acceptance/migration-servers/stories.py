@@ -18,11 +18,12 @@ from server import CONSUL_SERVERS
 from stage import STOP, Loopback, Stage
 
 SWITCH = f"switch -stop-command='{STOP}'"
-# The requests of a switch: the hold, the proof of leadership, the fence, the copy, the release, and the last one.
+# The requests of a switch: the first hold, the proof of leadership, the fence, the second hold, the copy, the release, and the last one.
 SWITCH_STEPS = [
     "PUT .*to-quorate",
     "depth=confirmed",
     "PUT .*survivor",
+    "PUT (?=.*to-quorate).*survivor",
     "GET .*/snapshot",
     "PUT .*/snapshot",
     'PUT .*"quorate"',
@@ -252,12 +253,18 @@ def back_refuses_what_would_harm_consul(stage: Stage, _: Programs) -> None:
     same([request(quorate, "DELETE", "config/tcp-route/newer")[0], request(consul, "DELETE", "kv/precious")[0]], [200, 200])
 
 
+def assert_consul_lists_its_servers(stage: Stage) -> None:
+    instances = get(stage.consul[0].address, "health/service/consul?passing")
+    same([instance["Node"]["Node"] for instance in instances], [server.name for server in stage.consul])
+
+
 def the_cluster_goes_back(stage: Stage, programs: Programs) -> None:
     if not stage.consul[0].is_running():
         stage.start_empty_consul()
     stage.await_ready()
     with timed(programs):
         assert "Not confirmed" not in stage.follow("Go back")
+        assert_consul_lists_its_servers(stage)
     assert_uses(stage, stage.consul)
     assert request(stage.servers[0].address, "PUT", "kv/data/0")[0] >= 500
 

@@ -10,8 +10,8 @@ use quorate_base::panics::OrAbort as _;
 use quorate_consul_interop::{ConsulTransport, SendError};
 use quorate_protocol::migration::{Depth, Finding};
 use quorate_protocol::{
-    Answer, Answered, Archive, Ask, Body, BoxFuture, Caller, Consistency, ConsulServer, Freshness, Indexed, Query,
-    ReadError, Refusal, Reply, Request,
+    Answer, Answered, Archive, Ask, Body, BoxFuture, Caller, Consistency, ConsulServer, Execution, Freshness, Indexed,
+    Query, ReadError, Refusal, Reply, Request,
 };
 use quorate_state::State;
 use tokio::sync::mpsc;
@@ -127,9 +127,23 @@ fn answer(consul: &mut Consul, server: usize, body: Body) -> Option<Reply> {
                 Freshness { known_leader: has_leader, last_contact_ms: 0 },
             )))
         }
+        Body::Ask(Ask { query: Query::Health(_), .. }) if has_leader => Some(answered(Answer::Health(Vec::new()))),
+        Body::Ask(Ask { query: Query::AllPrepared, .. }) if has_leader => {
+            Some(answered(Answer::Queries(log.state.queries().cloned().collect())))
+        }
+        Body::Execute(execute, _) if has_leader => {
+            let query = log.state.queries().find(|query| query.name == *execute.name);
+            let found =
+                query.map(|query| Execution { service: query.selector.service.clone(), ..Execution::default() });
+            Some(answered(Answer::Execution(found.map(Arc::new))))
+        }
         Body::RenewSession(id) => has_leader.then(|| Reply::Session(log.state.session(id).cloned())),
         _ => has_leader.then_some(Reply::Done),
     }
+}
+
+fn answered(answer: Answer) -> Reply {
+    Reply::Answered(Answered::new(Indexed::new(1, answer).into(), Freshness::LEADER))
 }
 
 fn save(Log { state, index, .. }: &Log) -> Archive {

@@ -1,5 +1,5 @@
 //! A client agent that has heard of a move back to Consul says so in a tag. One that was down until Quorate's servers were
-//! gone learns it there. Consul's servers can't tell it: a port doesn't say which data it has.
+//! gone learns it there. Without such an agent, it reads the [marker](super::back_marker) in Consul's data.
 
 use quorate_gossip::Gossip;
 use quorate_protocol::tags::Presence;
@@ -23,19 +23,28 @@ impl HandedBack {
 
     /// The name and the value of the tag.
     pub(crate) fn tag(self) -> (String, String) {
-        (TAG.to_owned(), format!("{}:{}", self.epoch, self.index_min))
+        (TAG.to_owned(), self.text())
     }
 
-    fn parse(tag: &str) -> Option<Self> {
-        let (epoch, index_min) = tag.split_once(':')?;
+    pub(crate) fn text(self) -> String {
+        format!("{}:{}", self.epoch, self.index_min)
+    }
+
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let (epoch, index_min) = text.split_once(':')?;
         Some(Self { epoch: epoch.parse().ok()?, index_min: index_min.parse().ok()? })
+    }
+
+    /// The status after this move, if that came after `known`.
+    pub(crate) fn status_after(self, known: MigrationStatus) -> Option<MigrationStatus> {
+        let Self { epoch, index_min } = self;
+        let status = MigrationStatus { epoch, phase: Phase::Consul, hold_ms: 0, index_min };
+        (epoch > known.epoch && index_min > known.index_min).then_some(status)
     }
 }
 
 /// The status after a move back that a live agent announces, if that came after `known`.
 pub(crate) fn announced(gossip: &Gossip, known: MigrationStatus) -> Option<MigrationStatus> {
     let live = gossip.members_where(|member| member.status == Presence::Alive);
-    let HandedBack { epoch, index_min } = live.iter().filter_map(|it| HandedBack::parse(it.tags().get(TAG)?)).max()?;
-    let status = MigrationStatus { epoch, phase: Phase::Consul, hold_ms: 0, index_min };
-    (epoch > known.epoch && index_min > known.index_min).then_some(status)
+    live.iter().filter_map(|it| HandedBack::parse(it.tags().get(TAG)?)).max()?.status_after(known)
 }

@@ -11,14 +11,16 @@ use quorate_node::extension::{Connections, Internals, Started};
 use quorate_protocol::migration::{MigrationReply, MigrationRequest, Report};
 use quorate_protocol::tags::Standing;
 use quorate_state::{MigrationStatus, Phase};
+use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::reports::{ask, status_wait};
 use super::{file, index_min};
 use crate::error::MigrationError;
 use crate::lan::Rules;
+use crate::lan::back_marker::Marker;
 use crate::lan::handed_back::{self, HandedBack};
-use crate::members::live_successors;
+use crate::members::{live_consul_servers, live_successors};
 use crate::route::{ConsulRoute, Position};
 
 /// It starts short, because requests may be held meanwhile.
@@ -26,7 +28,7 @@ const BACKOFF: Backoff = Backoff::from_millis(20, 1_000);
 /// How long a call may take beyond its wait.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-const NO_SERVER: &str = "the pool has no server of Quorate, and no agent that knows of a move back; if there was one, \
+const NO_SERVER: &str = "the pool has no server of Quorate, and nothing shows a move back; if there was one, \
                          delete gossip/migration.json in this agent's data directory and restart it";
 
 /// See the module's description.
@@ -92,7 +94,7 @@ impl Follower {
                     now.announced > Some(Standing::Empty) || now.status.phase.is_at_quorate() && now.consul_servers > 0
                 })
                 .await;
-            let stepped = match self.missed_move_back() {
+            let stepped = match self.missed_move_back().await {
                 Some(status) => self.adopt(status).await,
                 None => self.step().await,
             };
@@ -110,18 +112,31 @@ impl Follower {
         info!("the migration is finished");
     }
 
-    /// What other agents say counts only if none of Quorate's servers is left to ask, or if one that missed the move
+    /// What other agents or Consul's data say counts only if none of Quorate's servers is left to ask, or if one that missed the move
     /// back keeps this agent away from Consul.
-    fn missed_move_back(&self) -> Option<MigrationStatus> {
+    async fn missed_move_back(&self) -> Option<MigrationStatus> {
         let Position { status: known, announced, .. } = self.consul.switch.position();
         let back = || handed_back::announced(&self.gossip, known);
         match (known.phase, announced) {
             (Phase::Consul, Some(Standing::Serving(epoch))) if epoch > known.epoch => {
                 back().filter(|it| it.epoch > epoch)
             }
-            (phase, _) if phase.is_at_quorate() && live_successors(&self.gossip).next().is_none() => back(),
+            (phase, _) if phase.is_at_quorate() && live_successors(&self.gossip).next().is_none() => match back() {
+                Some(status) => Some(status),
+                None => self.read_marker().await?.status_after(known),
+            },
             _ => None,
         }
+    }
+
+    async fn read_marker(&self) -> Option<HandedBack> {
+        for server in live_consul_servers(&self.gossip) {
+            let marker = Marker { consul: &*self.consul.transport, server: &server };
+            if let Ok(Some(handed_back)) = timeout(TIMEOUT, marker.read()).await {
+                return Some(handed_back);
+            }
+        }
+        None
     }
 
     async fn adopt(&mut self, status: MigrationStatus) -> Result<(), MigrationError> {

@@ -16,6 +16,9 @@ use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
 use super::{Migrator, failed_at};
+use crate::lan::back_marker::Marker;
+use crate::lan::handed_back::HandedBack;
+use crate::members::live_consul_servers;
 
 /// How often Consul's servers are asked whether they have the restored state.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -23,6 +26,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long they may take to get it. Consul ends a session 20 s after the restore at the earliest, with the default
 /// `session_ttl_min`, and until the release no renewal reaches it.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long a switch waits for the removal of the marker. Consul may have no quorum.
+const MARKER_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Migrator {
     pub(super) fn spawn_hand_back(&self, epoch: u64, leader: SocketAddr) -> BoxFuture<'static, Result<u64, Refusal>> {
@@ -45,7 +51,8 @@ impl Migrator {
         if (record.status.epoch, record.status.phase) == (epoch, Phase::Consul)
             && (record.status.index_min > 0 || self.separate.is_empty())
         {
-            return self.bring_in_late(leader, record.status.index_min).await.map(|()| epoch);
+            self.bring_in_late(leader, record.status.index_min).await?;
+            return self.leave_marker(leader).await.map(|()| epoch);
         }
         if (record.status.epoch, record.status.phase) != (epoch, Phase::ToConsul) {
             return Err(called_off());
@@ -63,7 +70,30 @@ impl Migrator {
             return Err(failed_at(leader, &error));
         }
         let epoch = self.take(epoch, MigrationStep::HandBack).await?;
-        self.bring_in(leader, unchecked).await.map(|()| epoch)
+        self.bring_in(leader, unchecked).await?;
+        self.leave_marker(leader).await.map(|()| epoch)
+    }
+
+    /// Notes the move in Consul's data, for the agents that are down.
+    async fn leave_marker(&self, leader: SocketAddr) -> Result<(), Refusal> {
+        let Some(handed_back) = HandedBack::of(self.record().status) else { return Ok(()) };
+        let marker = Marker { consul: &*self.consul, server: &self.consul_server(leader) };
+        marker.write(&self.caller, handed_back).await.map_err(|error| {
+            Refusal::Failed(format!("Consul has the data, but noting that for agents that are down failed: {error}"))
+        })
+    }
+
+    /// A switch begins, so the old servers must no longer claim the data.
+    pub(super) async fn remove_marker(&self) {
+        let remove = async {
+            for server in live_consul_servers(&self.gossip) {
+                if (Marker { consul: &*self.consul, server: &server }).remove(&self.caller).await.is_ok() {
+                    return;
+                }
+            }
+        };
+        // An agent heeds a marker only while it sees none of Quorate's servers, and only if it is newer than what it knows.
+        let _ = timeout(MARKER_TIMEOUT, remove).await;
     }
 
     /// The id of Consul's leader, if it may be sent the state.
@@ -93,8 +123,10 @@ impl Migrator {
 
     /// Returns when all of Consul's servers have the state. One that lacks it would answer stale reads with nothing.
     async fn upload(&self, leader: SocketAddr, unchecked: BTreeSet<String>) -> Result<(), SendError> {
+        let servers = self.server_entries(leader).await.map_err(|it| SendError::NotSent(it.to_string()))?;
         let archive = self.internals().save_without(unchecked).map_err(|it| SendError::NotSent(it.to_string()))?;
         self.consul.restore(&self.consul_server(leader), "", &self.caller, archive).await?;
+        self.write_server_entries(leader, servers).await;
         let replicated = timeout(REPLICATION_TIMEOUT, self.replicated(leader)).await;
         replicated.map_err(|_| SendError::Lost(format!("its followers lack the state after {REPLICATION_TIMEOUT:?}")))
     }

@@ -9,6 +9,7 @@ mod joins;
 mod lock_delays;
 mod overview;
 mod separate;
+mod server_entries;
 mod snapshot;
 mod takeover;
 
@@ -188,6 +189,9 @@ impl Migrator {
         }
         if note.len() > NOTE_BYTES_MAX {
             return Err(Refusal::Conflict(format!("the note is longer than the limit of {NOTE_BYTES_MAX} bytes")));
+        }
+        if phase == Phase::ToQuorate && note.is_empty() {
+            self.remove_marker().await;
         }
         let epoch = self.take(epoch, MigrationStep::Enter { phase, hold_ms, note }).await?;
         tracing::info!(epoch, ?phase, "the migration has a new epoch");
