@@ -12,6 +12,7 @@
 mod auto_reload;
 mod backups;
 mod banner;
+mod certificate_files;
 mod certificates;
 mod check_tls;
 mod cloud_join;

@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import time
 
+import fleet
 from commands import the_commands_in_remedies_work_as_typed
 from invalid import restored_acl_entries_that_cannot_work_are_named
 from lib import tools
@@ -51,8 +52,8 @@ def only_saved_snapshots_count_and_wrong_clocks_are_named(site: Site) -> None:
     same(client.run("snapshot save missing/backup.snap").returncode, 1)
     same(client.request("GET", f"/v1/snapshot?token={TOKEN}")[0], 200)
     same(client.request("PUT", "/v1/operator/doctor/backup")[0], 403)
-    (finding,) = next_diagnosis(client)["Findings"]
-    same(finding["Code"], "no-backup")
+    finding, *others = next_diagnosis(client)["Findings"]
+    same((finding["Code"], others), ("no-backup", []))
     client.expect_status("warning")
     client.succeed(command_in(finding, "snapshot save"))
     same(client.expect()["Examined"], ["c1", "s1", "s2", "s3"])
@@ -71,6 +72,8 @@ def only_saved_snapshots_count_and_wrong_clocks_are_named(site: Site) -> None:
     client.set_clock(27 * HOUR - 20)
     client.expect("clock-offset", "clock-offset", saying=("s3 is 30 s ahead of", "c1 is 20 s behind"))
     servers[2].set_clock(27 * HOUR)
+    servers[1].expect("clock-offset", saying=("c1 is over a second behind",))
+    client.set_clock(27 * HOUR)
     servers[1].expect()
 
 
@@ -330,7 +333,7 @@ def a_certificate_runs_out(site: Site) -> None:
 
 def an_open_server_is_secured_step_by_step(site: Site) -> None:
     secured = site.lab.secured()
-    server = site.add("s1", server=True, bootstrap_expect=1, enable_script_checks=True)
+    server = site.add("s1", server=True, bootstrap_expect=1, enable_script_checks=True, ports={"dns": -1})
     server.start()
     server.back_up()
     server.expect("anyone-can-run-commands", "gossip-unencrypted", "acls-off", "tls-unverified", "single-server")
@@ -415,8 +418,8 @@ def the_servers_of_consul_are_not_taken_for_healthy(site: Site) -> None:
     server.start()
     client = site.add("c1")
     client.start()
-    codes = ["gossip-unencrypted", "not-examined", "acls-off", "tls-unverified", "mixed-builds", "single-server"]
-    client.expect(*codes, saying=("Consul's servers can't be examined", "Consul 1."))
+    codes = ["gossip-unencrypted", "not-examined", "not-examined", "acls-off", "tls-unverified", "mixed-builds", "single-server"]
+    client.expect(*codes, saying=("Consul's servers can't be examined", "the other client agents", "Consul 1."))
     client.back_up()
     same(server.warning_of("snapshot save backup.snap"), "")
 
@@ -430,7 +433,7 @@ def a_cluster_is_upgraded_and_goes_back(site: Site) -> None:
         machine.start()
     client.back_up()
     for machine in (servers[0], client):
-        machine.expect("mixed-builds")
+        machine.expect("not-examined", "mixed-builds", saying=("some servers run an older release",))
     same(servers[1].warning_of("snapshot save backup.snap"), "")
     for server in servers[1:]:
         server.use_binary(QUORATE_BIN)
@@ -443,7 +446,7 @@ def a_cluster_is_upgraded_and_goes_back(site: Site) -> None:
         server.use_binary(PREVIOUS_RELEASE)
         server.restart()
     client.back_up()
-    client.expect("mixed-builds")
+    client.expect("not-examined", "mixed-builds")
     for server in servers:
         server.use_binary(QUORATE_BIN)
         server.restart()
@@ -465,6 +468,7 @@ def a_datacenter_of_the_previous_release_is_examined(site: Site) -> None:
 
 
 ALL = [
+    *fleet.STORIES,
     only_saved_snapshots_count_and_wrong_clocks_are_named,
     callers_need_permission_and_share_an_examination,
     dead_and_frozen_servers_are_reported_without_a_leader,

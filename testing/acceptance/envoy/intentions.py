@@ -168,6 +168,8 @@ def a_denial_applies_although_the_listener_is_rejected(stage):
     until("it is rejected", lambda: stage.status(envoy)["Rejections"])
     code, output = stage.command("explain", "connection", "guest", "hotel")
     assert code == 2 and "NO_SUCH_FIELD" in output, output
+    code, output = stage.command("doctor")
+    assert "xds-failing" in output and "has rejected" in output, output
     stage.intend("guest", "hotel", "deny")
     until("it is denied", lambda: not is_open(envoy.port, guest))
 

@@ -57,7 +57,7 @@ if __name__ == "__main__":
     verdicts = []
     # These use routes and commands that only Quorate has.
     if not (IS_CONSUL or CONSUL_AGENTS):
-        verdicts += run_on(staged(), chosen(*routing.TESTS, *intentions.TESTS, *streams.TESTS, *continuity.TESTS))
+        verdicts += run_on(staged(), chosen(*routing.TESTS, *intentions.TESTS, *streams.TESTS, *if_long(streams.LONG_TESTS), *continuity.TESTS))
         alone = [*ports.TESTS, *sharing.TESTS, intentions.the_same_holds_when_the_default_allows]
         slow = comparison.TESTS + continuity.LONG_TESTS + guides.LONG_TESTS + scheduler.LONG_TESTS
         verdicts += run_each(chosen(*alone, *if_long(slow)))

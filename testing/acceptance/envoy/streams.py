@@ -6,13 +6,19 @@ import queue
 import grpc
 from applications import LOOPBACK, grpc_name, serve
 from envoy.config.core.v3.base_pb2 import Node
-from envoy.service.discovery.v3.discovery_pb2 import DeltaDiscoveryRequest, DeltaDiscoveryResponse
+from envoy.service.discovery.v3.discovery_pb2 import (
+    DeltaDiscoveryRequest,
+    DeltaDiscoveryResponse,
+    DiscoveryRequest,
+    DiscoveryResponse,
+)
 from grpc import StatusCode
 from lib.checks import SECONDS_MAX, same
 from lib.sidecars import until
 from stage import becomes, text
 
 ADS = "/envoy.service.discovery.v3.AggregatedDiscoveryService/"
+LISTENER = "type.googleapis.com/envoy.config.listener.v3.Listener"
 SECRET = "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.Secret"
 
 
@@ -22,10 +28,12 @@ def call(stage, token, *requests, method="DeltaAggregatedResources"):
     for request in requests:
         waiting.put(request if isinstance(request, bytes) else request.SerializeToString())
     channel = grpc.insecure_channel(f"{LOOPBACK}:{stage.grpc_port}", [("grpc.use_local_subchannel_pool", 1)])
-    stream = channel.stream_stream(ADS + method, response_deserializer=DeltaDiscoveryResponse.FromString)
+    response = DeltaDiscoveryResponse if method.startswith("Delta") else DiscoveryResponse
+    stream = channel.stream_stream(ADS + method, response_deserializer=response.FromString)
     responses = stream(iter(waiting.get, None), metadata=[("x-consul-token", token)], timeout=SECONDS_MAX)
     responses.add_done_callback(lambda _: waiting.put(None))
     responses.channel = channel
+    responses.send = lambda request: waiting.put(request.SerializeToString())
     return responses
 
 
@@ -107,4 +115,24 @@ def a_grpc_program_needs_no_proxy(stage):
         becomes("it follows a resolver", names, {"greeter-1"})
 
 
+def doctor_says(stage, words):
+    return any(it["Code"] == "xds-failing" and words in it["Message"] for it in stage.api("operator/doctor")["Findings"])
+
+
+def the_doctor_notices_clients_that_do_not_take_their_configuration(stage):
+    silent = call(stage, stage.token("mute"), secrets(stage.add("mute").id, "roots"))
+    next(silent)
+    stage.api("agent/service/register", {"Name": "picky", "Address": LOOPBACK, "Port": 1})
+    wanted = {"type_url": LISTENER, "resource_names": ["picky"]}
+    first = DiscoveryRequest(node=Node(id="picky-1", cluster="picky"), **wanted)
+    program = call(stage, stage.token("picky"), first, method="StreamAggregatedResources")
+    program.send(DiscoveryRequest(response_nonce=next(program).nonce, error_detail={"message": "no"}, **wanted))
+    until("the rejection is found", lambda: doctor_says(stage, "A gRPC program") and doctor_says(stage, "has rejected"))
+    program.cancel()
+    until("the silence is found", lambda: doctor_says(stage, "does not confirm"))
+    silent.cancel()
+    until("both are gone", lambda: not doctor_says(stage, "A gRPC program") and not doctor_says(stage, "does not confirm"))
+
+
 TESTS = [a_stream_needs_the_token_of_its_service, what_is_too_large_or_not_served_is_refused, a_grpc_program_needs_no_proxy]
+LONG_TESTS = [the_doctor_notices_clients_that_do_not_take_their_configuration]

@@ -237,6 +237,11 @@ impl Gossip {
         })
     }
 
+    /// Sends a query straight to some of the members that have not answered it. Those that have heard it ignore it.
+    pub fn repeat(&self, responses: &Responses) {
+        self.shared.with_pool(|pool, now| pool.repeat_query(now, responses.query));
+    }
+
     /// Announces that a member won't come back. With `prune`, all forget it immediately. A live member refutes this;
     /// one that has died unnoticed will count as having left.
     pub fn force_leave(&self, name: &str, prune: bool) -> Result<(), UnknownMember> {
@@ -275,7 +280,7 @@ impl Gossip {
                 }
                 Ok(Some(Response::Received(_))) => {}
                 Ok(None) => break,
-                Err(_) => self.shared.with_pool(|pool, now| pool.repeat_query(now, responses.query)),
+                Err(_) => self.repeat(&responses),
             }
         }
         report.add_silent(silent);

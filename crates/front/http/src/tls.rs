@@ -73,6 +73,16 @@ impl Tls {
         Ok(())
     }
 
+    /// Whether the files no longer have the certificate or the CAs in use. The agent follows the changes of an issued
+    /// certificate by itself. Blocking.
+    pub fn have_files_changed(&self) -> Result<bool, TlsError> {
+        let current = self.current();
+        let fresh = read(&current.files)?;
+        let is_same =
+            current.files.issuer_file.is_some() || fresh.own.certified_key().cert == current.own.certified_key().cert;
+        Ok(!is_same || !fresh.authorities.certificates().eq(current.authorities.certificates()))
+    }
+
     /// When the server's certificate expires, in seconds since 1970; `None` if that can't be read.
     pub fn expires_at(&self) -> Option<i64> {
         quorate_tls::expires_at(self.current().own.certificate())

@@ -186,7 +186,12 @@ impl Delta {
 
     /// Whether Envoy has answered everything. Call this when there is no more to [poll](Self::poll).
     pub(crate) fn is_current(&self) -> bool {
-        self.kinds[Kind::Listener].is_answered && Kind::ALL.iter().all(|kind| self.kinds[*kind].pending.is_none())
+        self.kinds[Kind::Listener].is_answered && !self.awaits_answer()
+    }
+
+    /// Whether Envoy has yet to accept or reject a response.
+    pub(crate) fn awaits_answer(&self) -> bool {
+        Kind::ALL.iter().any(|kind| self.kinds[*kind].pending.is_some())
     }
 
     /// What Envoy has rejected of what is offered, for people.

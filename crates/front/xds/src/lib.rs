@@ -29,3 +29,4 @@ mod world;
 
 pub use self::plan::Site;
 pub use self::server::Server;
+pub use self::streams::ProgramStatus;

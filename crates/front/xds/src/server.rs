@@ -23,7 +23,7 @@ use tracing::{debug, warn};
 use crate::follow::Followed;
 use crate::plan::Site;
 use crate::resources::Encoder;
-use crate::streams::{self, Programs, Shared};
+use crate::streams::{self, ProgramStatus, Programs, Shared};
 
 /// How many calls a connection may have.
 const CONNECTION_CALLS_MAX: usize = 256;
@@ -114,6 +114,11 @@ impl Server {
     /// The Envoys that are connected, and those whose token was revoked.
     pub fn envoys(&self) -> Vec<EnvoyStatus> {
         self.0.shared.statuses()
+    }
+
+    /// The gRPC programs that are connected.
+    pub fn programs(&self) -> Vec<ProgramStatus> {
+        self.0.shared.programs.statuses()
     }
 
     /// Whether a gRPC program of this service is connected.

@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{debug, warn};
 
 use self::feed::Feed;
+pub use self::program::ProgramStatus;
 pub(crate) use self::program::Programs;
 use crate::delta::{Delta, TooManyNames};
 use crate::follow::{Followed, Token};
@@ -144,7 +145,7 @@ async fn envoy(shared: &Shared, call: &mut Call, number: u64) -> Ended {
     let _ = timeout(CLOSING_TIMEOUT, envoy.close_listeners()).await;
     if !envoy.status.service.is_empty() {
         envoy.report(&[format!("its listeners are closed: {}", status.reason)]);
-        let status = EnvoyStatus { is_current: false, ..envoy.status.clone() };
+        let status = EnvoyStatus { is_current: false, silent_since: None, ..envoy.status.clone() };
         shared.revoked.lock().or_abort().insert(status.id.clone(), status);
         shared.forget_deregistered();
     }
@@ -208,6 +209,7 @@ impl Envoy<'_> {
     }
 
     fn handle(&mut self, request: DeltaRequest) -> Result<(), Status> {
+        self.status.silent_since = None;
         Ok(self.delta.handle(kind_of(&request.type_url)?, request)?)
     }
 
@@ -311,6 +313,8 @@ impl Envoy<'_> {
         self.status.rejections = rejections;
         self.status.problems = problems.to_vec();
         self.status.is_current = self.delta.is_current();
+        let silent_since = self.status.silent_since.unwrap_or_else(Instant::now);
+        self.status.silent_since = self.delta.awaits_answer().then_some(silent_since);
         let mut envoys = self.shared.envoys.lock().or_abort();
         if envoys.get(&self.number) != Some(&self.status) {
             envoys.insert(self.number, self.status.clone());

@@ -25,6 +25,8 @@ struct Subscription {
     sent: BTreeMap<String, Option<Arc<Resource>>>,
     /// The nonce of the response that it has not answered.
     pending: Option<u64>,
+    /// Whether it has rejected the last response that it has answered.
+    has_rejected: bool,
 }
 
 impl World {
@@ -35,9 +37,17 @@ impl World {
         }
         let own = &mut self.kinds[kind];
         let answered = own.pending.take_if(|nonce| request.nonce.parse() == Ok(*nonce));
+        if answered.is_some() {
+            own.has_rejected = request.error.is_some();
+        }
         let mut before = std::mem::take(&mut own.sent);
         own.sent = request.names.into_iter().map(|name| before.remove_entry(&name).unwrap_or((name, None))).collect();
         Ok(answered.and(request.error).map(|error| error.reason()))
+    }
+
+    /// Whether the client goes on with older resources of some kind.
+    pub(crate) fn has_rejected(&self) -> bool {
+        Kind::ALL.into_iter().any(|kind| self.kinds[kind].has_rejected)
     }
 
     /// The services that the client wants to call.

@@ -1,14 +1,21 @@
-//! What the doctor needs to know about this agent: who can reach it from other machines, and how its sync goes.
+//! What the doctor needs to know about this agent: who can reach it from other machines, how its sync goes, and
+//! what it has and serves.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use quorate_agent::Agent;
 use quorate_agent::machine::{Machine, Rejection};
 use quorate_config::Settings;
-use quorate_doctor::{Exposure, Rollout, SyncProblem, Tokenless};
+use quorate_doctor::{Exposure, Rollout, SyncProblem, Tokenless, XdsProblem};
 use quorate_http::Network;
-use quorate_node::{DownPolicy, Handle};
+use quorate_node::{DownPolicy, Handle, entry_digests};
 use quorate_peer::Tls;
+use quorate_protocol::EntryDigests;
+
+/// Envoy answers within a second, even if it gets thousands of clusters.
+const ENVOY_SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// The exposure of an agent that runs with these settings.
 pub(super) fn of(settings: &Settings, node: &Handle, tls: &Tls) -> Exposure {
@@ -34,6 +41,31 @@ pub(super) async fn sync_problem(agent: Agent) -> Option<SyncProblem> {
         None if agent.look(Machine::has_unrestored_checks) => Some(SyncProblem::NotRestored),
         None => agent.comparison_error().await.map(SyncProblem::Unreadable),
     }
+}
+
+/// Digests what the catalog should have for this agent, whose node has this address.
+pub(super) fn entries(agent: &Agent, address: &str) -> EntryDigests {
+    let entries = agent.look(Machine::entries);
+    let checks = entries.checks.iter().map(|(id, check)| (&**id, &*check.definition.service_id, check.status));
+    entry_digests(address, entries.services.values().map(|entry| &entry.service), checks)
+}
+
+/// What is wrong with the Envoys and gRPC programs that are connected.
+pub(super) fn xds_problems(xds: &quorate_xds::Server) -> BTreeSet<XdsProblem> {
+    let of_envoys = xds.envoys().into_iter().flat_map(|envoy| {
+        [
+            (!envoy.rejections.is_empty()).then_some(XdsProblem::EnvoyRejects),
+            (!envoy.problems.is_empty()).then_some(XdsProblem::EnvoyLacks),
+            envoy.silent_since.filter(|since| since.elapsed() > ENVOY_SILENCE_MAX).map(|_| XdsProblem::EnvoyHangs),
+        ]
+    });
+    let of_programs = xds.programs().into_iter().flat_map(|program| {
+        [
+            program.has_rejected.then_some(XdsProblem::ProgramRejects),
+            program.has_problems.then_some(XdsProblem::ProgramLacks),
+        ]
+    });
+    of_envoys.chain(of_programs).flatten().collect()
 }
 
 fn api_address(settings: &Settings) -> Option<SocketAddr> {

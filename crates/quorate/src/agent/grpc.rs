@@ -30,6 +30,7 @@ const TLS_HANDSHAKE: u8 = 0x16;
 pub(super) struct Running {
     pub(super) thread: Arc<SideThread>,
     pub(super) tls: Option<Arc<Tls>>,
+    pub(super) server: Server,
     /// What the HTTP API shows of it.
     pub(super) shown: Arc<Xds>,
     _files: Vec<Temporary>,
@@ -102,7 +103,7 @@ fn listen(settings: &Settings, node: &Handle, agent: &Agent, metrics: &Registry)
     for (listener, demand) in plain.chain(secure.into_iter().map(|it| (Listener::Tcp(it), Demand::Always))) {
         host.spawn(serve(server.clone(), listener, tls.clone(), demand));
     }
-    Ok(Running { thread: thread.clone(), tls, shown: Arc::new(shown), _files: files })
+    Ok(Running { thread: thread.clone(), tls, server, shown: Arc::new(shown), _files: files })
 }
 
 fn site(settings: &Settings, node: &Handle) -> Site {

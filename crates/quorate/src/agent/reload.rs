@@ -126,6 +126,7 @@ pub(super) struct Parts {
     pub(super) grpc_tls: Option<Arc<Tls>>,
     /// TLS for connections between nodes.
     pub(super) node_tls: Arc<quorate_peer::Tls>,
+    pub(super) certificate_files: Arc<super::certificate_files::Watched>,
     /// Consul's protocol on the server port, if that is served.
     pub(super) consul: Consul,
     /// The API of failover, if that runs.
@@ -330,6 +331,7 @@ impl Reloader {
             on_own_thread(move || tls.replace(&files)).await?.map_err(|error| fresh.http.tls_problem(&error))?;
         }
         self.parts.node_tls.replace(&between_nodes);
+        self.parts.certificate_files.set_node_files(fresh.peers.tls.clone());
         // The others have changed by now, so this can't fail the reload any more.
         let failover_tls = self.parts.failover.as_ref().and_then(|api| api.tls.clone());
         let failover_files = fresh.failover.as_ref().and_then(|failover| failover.api.tls.clone());

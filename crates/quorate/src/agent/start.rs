@@ -19,6 +19,7 @@ use quorate_protocol::{Consistency, NodeId, StatusFreshness, calls};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
+use super::certificate_files::Watched;
 use super::certificates::Enrolled;
 use super::cluster_ports::{ClusterPorts, calling_host};
 use super::consul::{self, Consul};
@@ -149,7 +150,11 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let (failover, failover_api) = failover.map(|prepared| prepared.start(&node, metrics)).unzip();
     serve_http(host, http_thread.clone(), &server, http);
     let lease_thread = lease.map(|prepared| prepared.start(&node));
+    let failover_tls = failover_api.as_ref().and_then(|api| api.tls.clone());
+    let served = [("https", tls.clone()), ("grpc", grpc_tls.clone()), ("failover_api", failover_tls)];
+    let served = served.into_iter().filter_map(|(usage, tls)| Some((usage, tls?))).collect();
     let parts = Parts {
+        certificate_files: Arc::new(Watched::new(&configuration, node_tls.clone(), served)),
         watches: Watches::new(host, agent.guard()),
         telemetry: watch::Sender::new(settings.process.telemetry.clone()),
         exposure: watch::Sender::new(exposure::of(settings, &node, &node_tls)),
@@ -167,7 +172,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         dns,
     };
     Ok(Running {
-        reloader: finish(configuration, base, parts),
+        reloader: finish(configuration, base, parts, grpc.as_ref()),
         node,
         cluster,
         is_self_sufficient: ports.is_self_sufficient,
@@ -219,9 +224,9 @@ fn http_server(settings: &Settings, base: &Base, node: &Handle, local: Local) ->
 }
 
 /// Starts what needs all other parts, and announces that the agent is running.
-fn finish(configuration: Configuration, base: Base, mut parts: Parts) -> Reloader {
+fn finish(configuration: Configuration, base: Base, mut parts: Parts, grpc: Option<&grpc::Running>) -> Reloader {
     let settings = &configuration.settings;
-    parts.node.set_agent_setup(agent_setup(settings, &base, &parts));
+    parts.node.set_agent_setup(agent_setup(settings, &base, &parts, grpc));
     backups::start(settings, &parts.node, &base.metrics);
     base.host.spawn(telemetry::send(parts.telemetry.subscribe(), base.metrics));
     parts.watches.replace(settings.definitions.watches.clone(), settings);
@@ -231,7 +236,7 @@ fn finish(configuration: Configuration, base: Base, mut parts: Parts) -> Reloade
 }
 
 /// What the node reports about the program around it. This starts watching for certificates that expire.
-fn agent_setup(settings: &Settings, base: &Base, parts: &Parts) -> AgentSetup {
+fn agent_setup(settings: &Settings, base: &Base, parts: &Parts, grpc: Option<&grpc::Running>) -> AgentSetup {
     let in_use = InUse {
         settings,
         node: &parts.node,
@@ -244,6 +249,10 @@ fn agent_setup(settings: &Settings, base: &Base, parts: &Parts) -> AgentSetup {
     let needed_files = base.needed_files.clone();
     let tokens = base.tokens.clone();
     let agent = parts.agent.clone();
+    let digested = agent.clone();
+    let address = parts.node.leader().registration().node.address.clone();
+    let certificate_files = parts.certificate_files.clone();
+    let xds = grpc.map(|grpc| grpc.server.clone());
     AgentSetup {
         directory: base.directory.clone(),
         is_in_memory: settings.mode == Mode::Dev,
@@ -252,6 +261,10 @@ fn agent_setup(settings: &Settings, base: &Base, parts: &Parts) -> AgentSetup {
         deleted_files: Arc::new(move || needed_files.deleted()),
         unsaved_tokens: Box::new(move || tokens.unsaved()),
         sync_problem: Box::new(move || Box::pin(exposure::sync_problem(agent.clone()))),
+        entries: Arc::new(move || exposure::entries(&digested, &address)),
+        serves_dns: parts.dns.is_some(),
+        certificate_files: Arc::new(move || certificate_files.changed()),
+        xds_problems: Box::new(move || xds.as_ref().map(exposure::xds_problems).unwrap_or_default()),
     }
 }
 

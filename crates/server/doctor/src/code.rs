@@ -67,6 +67,20 @@ pub enum Code {
     NoZoneTolerance,
     /// An agent can't keep its entries in the catalog current.
     SyncFailing,
+    /// A client agent has failed.
+    AgentUnreachable,
+    /// An agent is alive, but its requests don't reach the leader.
+    AgentCutOff,
+    /// The catalog differs from what an agent has.
+    CatalogDiffers,
+    /// The servers refuse an agent's token for DNS.
+    DnsTokenRefused,
+    /// An agent's token for DNS may not read some healthy instances.
+    DnsHidesServices,
+    /// An agent answers from an outdated copy of the catalog.
+    DnsOutdated,
+    /// An Envoy or a gRPC program lacks a part of its configuration.
+    XdsFailing,
     /// An agent loses some of its own tokens when it stops.
     TokensNotSaved,
     /// A copy of another datacenter's data is behind.
@@ -81,6 +95,8 @@ pub enum Code {
     ClockOffset,
     /// A certificate or CA is due for renewal.
     CertificateExpiring,
+    /// The files of a certificate or CA no longer have what an agent uses.
+    CertificateNotLoaded,
     /// An API on the network has no ACLs.
     AclsOff,
     /// An API on the network allows whatever no rule denies.
@@ -154,6 +170,13 @@ impl Code {
             | Self::NoVote
             | Self::NoZoneTolerance
             | Self::SyncFailing
+            | Self::AgentUnreachable
+            | Self::AgentCutOff
+            | Self::CatalogDiffers
+            | Self::DnsTokenRefused
+            | Self::DnsHidesServices
+            | Self::DnsOutdated
+            | Self::XdsFailing
             | Self::TokensNotSaved
             | Self::ReplicationFailing
             | Self::NotExamined
@@ -161,6 +184,7 @@ impl Code {
             | Self::DiskSlow
             | Self::ClockOffset
             | Self::CertificateExpiring
+            | Self::CertificateNotLoaded
             | Self::AclsOff
             | Self::AclsAllowByDefault
             | Self::AclsAllowWhenDown

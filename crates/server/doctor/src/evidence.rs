@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use uuid::Uuid;
 
 use crate::report::{NodeReport, Path, ServerReport, UdpProbe};
+use crate::survey::Symptom;
 
 /// All that one look at a datacenter has shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +22,19 @@ pub struct Evidence {
     pub client_builds: BTreeMap<Build, usize>,
     /// The storage format that waits until the upgrade is finalized.
     pub pending_format: Option<u8>,
+    /// What the leader has learnt from all agents; nothing if there is no leader.
+    pub fleet: Fleet,
+}
+
+/// What is known about all agents.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Fleet {
+    /// The client agents that have sent a report.
+    pub(crate) agents: Vec<Node>,
+    /// Each symptom, with the names of the servers that have it, and the client agents.
+    pub(crate) symptoms: Vec<(Symptom, Vec<String>, Vec<Node>)>,
+    /// Why there is no survey.
+    pub(crate) failure: Option<String>,
 }
 
 /// What the servers say about their leader.
@@ -36,11 +50,13 @@ pub enum Leadership {
     Led,
 }
 
-/// A server, or the client agent that looked.
+/// A server or a client agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
     pub id: Uuid,
     pub name: String,
+    /// How many client agents it stands for if it has no name; otherwise 0.
+    pub unnamed: usize,
     /// Its part in the cluster.
     pub role: Role,
     /// Its gossip address; `None` if it is not in the pool.
@@ -150,6 +166,29 @@ pub(crate) fn signed(number: u64) -> i64 {
 }
 
 impl Node {
+    /// A node that neither gossip nor the Raft configuration has said anything about.
+    pub fn new(id: Uuid, name: &str, examined: Result<Examined, Gap>) -> Self {
+        Self {
+            id,
+            name: name.to_owned(),
+            unnamed: 0,
+            role: Role::Unlisted,
+            address: None,
+            server_port: None,
+            build: None,
+            expected_servers: 0,
+            is_read_replica: false,
+            zone: None,
+            is_healthy: None,
+            examined,
+        }
+    }
+
+    /// How many agents it stands for.
+    pub(crate) fn agent_count(&self) -> usize {
+        self.unnamed.max(1)
+    }
+
     pub(crate) fn report(&self) -> Option<&NodeReport> {
         Some(&self.examined.as_ref().ok()?.report)
     }
@@ -160,9 +199,9 @@ impl Node {
 }
 
 impl Evidence {
-    /// The names of the nodes that were examined.
+    /// The names of the nodes that were visited and examined.
     pub fn examined(&self) -> Vec<String> {
-        self.reports().map(|(node, _)| node.name.clone()).collect()
+        self.nodes.iter().filter(|node| node.examined.is_ok()).map(|node| node.name.clone()).collect()
     }
 
     pub(crate) fn servers(&self) -> impl Iterator<Item = &Node> {
@@ -184,12 +223,12 @@ impl Evidence {
     }
 
     /// Whether there is a leader, with a majority behind it. A server that was just cut off still names its leader.
-    pub(crate) fn is_led(&self) -> bool {
+    pub fn is_led(&self) -> bool {
         self.leadership == Leadership::Led && self.sees_majority()
     }
 
     pub(crate) fn reports(&self) -> impl Iterator<Item = (&Node, &NodeReport)> {
-        self.nodes.iter().filter_map(|node| Some((node, node.report()?)))
+        self.nodes.iter().chain(&self.fleet.agents).filter_map(|node| Some((node, node.report()?)))
     }
 
     pub(crate) fn server_reports(&self) -> impl Iterator<Item = (&Node, &ServerReport)> {

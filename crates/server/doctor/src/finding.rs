@@ -17,7 +17,7 @@ pub struct Finding {
     pub code: String,
     /// How serious it is.
     pub severity: Severity,
-    /// The names of the nodes concerned; none if it concerns the whole cluster.
+    /// The names of the nodes concerned; none if it concerns the whole cluster. Client agents may be left out.
     pub nodes: Vec<String>,
     /// What was found, with the measured value.
     pub message: String,
@@ -32,7 +32,7 @@ impl Finding {
         Self {
             code: code.name().to_owned(),
             severity: code.severity(),
-            nodes: nodes.iter().map(|node| node.name.clone()).collect(),
+            nodes: nodes.iter().filter(|node| node.unnamed == 0).map(|node| node.name.clone()).collect(),
             message: shortened(message.as_ref(), TEXT_CHARS_MAX),
             remedy: shortened(remedy.as_ref(), TEXT_CHARS_MAX),
             since_ms: None,
@@ -58,8 +58,10 @@ pub struct Diagnosis {
     pub datacenter: String,
     /// When the examination ended, in milliseconds since the Unix epoch.
     pub examined_at_ms: u64,
-    /// The names of the nodes that were examined.
+    /// The names of the servers that were examined, and that of the agent.
     pub examined: Vec<String>,
+    /// How many other client agents were examined.
+    pub other_agents: usize,
     /// What was found, worst first.
     pub findings: Vec<Finding>,
 }

@@ -28,10 +28,10 @@ pub enum EntryKind {
     BindingRule,
 }
 
-/// Whether the caller may learn which entries they are.
+/// Whether the caller may learn which ACL entries or client agents are concerned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Naming {
-    /// It may read ACL entries.
+    /// It may read them all.
     Named,
     /// It learns only how many there are.
     Counted,

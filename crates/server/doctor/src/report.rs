@@ -1,5 +1,6 @@
 //! What a node says about itself, and about its paths to the others. These values travel between nodes.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use uuid::Uuid;
@@ -19,6 +20,36 @@ pub struct NodeReport {
     pub sync_problem: Option<SyncProblem>,
     /// `None` on a client agent.
     pub server: Option<ServerReport>,
+    /// The files that no longer have the certificates or CAs that it uses.
+    pub certificate_files: Vec<CertificateFiles>,
+    /// What is wrong with the Envoys and gRPC programs that it configures.
+    pub xds_problems: BTreeSet<XdsProblem>,
+}
+
+/// Why the files of certificates or CAs are not known to have what an agent uses.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CertificateFiles {
+    /// Those for this use have changed, and a reload would apply that.
+    AwaitReload(String),
+    /// Those for this use have changed, and only a restart applies that.
+    AwaitRestart(String),
+    /// Those for a use can't be loaded.
+    Unusable { usage: String, reason: String },
+    /// Reading them took too long.
+    NotRead,
+}
+
+/// Why a client of xDS lacks a part of its configuration. It names no service, because that needs a permission.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum XdsProblem {
+    EnvoyRejects,
+    /// The agent can't make that part, or the token doesn't allow it.
+    EnvoyLacks,
+    /// It has left a change unanswered for long.
+    EnvoyHangs,
+    ProgramRejects,
+    /// The agent can't make that part, or the token doesn't allow it.
+    ProgramLacks,
 }
 
 /// What only a server has to say.

@@ -1,6 +1,7 @@
 //! Puts names and amounts into words.
 
-use crate::evidence::Node;
+use crate::evidence::{Node, Role};
+use crate::survey::CLIENT_NAMES_MAX;
 
 /// The longest reason that a message quotes, in characters. Refusals end with advice, and take up to 350.
 const REASON_CHARS_MAX: usize = 500;
@@ -16,7 +17,25 @@ pub(crate) fn list<T: AsRef<str>>(items: impl IntoIterator<Item = T>) -> String 
 
 /// The names of some nodes, as a list.
 pub(crate) fn names(nodes: &[&Node]) -> String {
-    list(nodes.iter().map(|node| &node.name))
+    labelled(nodes, |node| node.name.clone())
+}
+
+/// Some nodes as a list. Client agents are counted if they have no name, or if there are many.
+pub(crate) fn labelled(nodes: &[&Node], label: impl Fn(&Node) -> String) -> String {
+    let mut labels = Vec::new();
+    let mut named_clients = 0;
+    let mut counted = 0;
+    for node in nodes {
+        let is_client = node.role == Role::Client;
+        if node.unnamed > 0 || is_client && named_clients == CLIENT_NAMES_MAX {
+            counted += node.agent_count();
+        } else {
+            named_clients += usize::from(is_client);
+            labels.push(label(node));
+        }
+    }
+    let noun = if named_clients > 0 { "more client agent" } else { "client agent" };
+    list(labels.into_iter().chain((counted > 0).then(|| count(counted, noun))))
 }
 
 pub(crate) fn count(number: usize, noun: &str) -> String {

@@ -16,6 +16,7 @@ pub(crate) fn sound() -> Evidence {
         leadership: Leadership::Led,
         client_builds: BTreeMap::from([(build("0.1.3", "aaa"), 1)]),
         pending_format: None,
+        fleet: Fleet::default(),
     }
 }
 
@@ -48,6 +49,7 @@ fn node(position: usize) -> Node {
     Node {
         id: id(position),
         name: if is_server { format!("s{position}") } else { "c".into() },
+        unnamed: 0,
         role: if is_server { Role::Voter } else { Role::Client },
         address: Some(([10, 0, 0, position as u8], 8301).into()),
         server_port: is_server.then_some(8300),

@@ -17,7 +17,7 @@
 //! | `leader`, `membership` | a leader's duties; the gossip pool, connections and bootstrap |
 //! | `federation` | the WAN pool, requests to other datacenters, and replication |
 //! | `certificates` | the CAs of client agents and of services, and those who ask them |
-//! | `doctor` | examines this node and the servers |
+//! | `doctor` | examines the servers, and surveys all agents |
 //! | `node` | the pipeline that every request passes, and the [`Handle`] |
 //! | `start` | builds all of that, and starts its tasks |
 //! | [`extension`] | the seams through which a crate above lets members of a different kind take part |
@@ -65,7 +65,7 @@ pub use self::certificates::enrolment::{
 };
 pub use self::certificates::identities::{Identities, IdentityRequest, KnownRoots, Leaf};
 pub use self::client::Subject;
-pub use self::doctor::{AgentSetup, LAST_BACKUP_FILE};
+pub use self::doctor::{AgentSetup, LAST_BACKUP_FILE, entry_digests};
 pub use self::federation::Gathered;
 pub use self::federation::wan::Wan;
 pub use self::federation::wan::member::WanConfig;

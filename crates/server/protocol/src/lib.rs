@@ -55,7 +55,7 @@ pub use certificates::{
     DatacenterReport, Grant, LocalKey, NewJoinToken,
 };
 pub use config::{Configured, Revert, Site};
-pub use doctor::DoctorReply;
+pub use doctor::{CachedService, CheckIn, DoctorReply, EntryDigests, FORMAT_OF_SURVEYS};
 pub use dry_run::{DRY_RUN_CHANGES_MAX, DryRun, EntryKind, PlannedChange};
 pub use error::{Busy, Denial, Outcome, ProposeError, RateLimited, ReadError, Refusal, RestoreError, TooManyWatches};
 pub use events::{Event, EventList};

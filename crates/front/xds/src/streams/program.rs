@@ -22,21 +22,36 @@ use crate::world::World;
 /// All programs that call a service have the same problems with it, so the log has each once in this time.
 const PROBLEM_INTERVAL: Duration = Duration::from_mins(10);
 
+/// A gRPC program that is connected.
+#[derive(Clone, Debug)]
+pub struct ProgramStatus {
+    /// Its own service.
+    pub service: String,
+    /// Whether it has rejected a part of its configuration.
+    pub has_rejected: bool,
+    /// Whether a part can't be given to it.
+    pub has_problems: bool,
+}
+
 /// The programs that are connected.
 pub(crate) struct Programs {
-    /// Their own services, by the number of their call.
-    services: Mutex<BTreeMap<u64, String>>,
+    /// By the number of their call.
+    statuses: Mutex<BTreeMap<u64, ProgramStatus>>,
     problems: LogThrottle<String>,
     started_at: Instant,
 }
 
 impl Programs {
     pub(crate) fn new() -> Self {
-        Self { services: Mutex::default(), problems: LogThrottle::new(PROBLEM_INTERVAL), started_at: Instant::now() }
+        Self { statuses: Mutex::default(), problems: LogThrottle::new(PROBLEM_INTERVAL), started_at: Instant::now() }
     }
 
     pub(crate) fn has(&self, service: &str) -> bool {
-        self.services.lock().or_abort().values().any(|other| other == service)
+        self.statuses.lock().or_abort().values().any(|status| status.service == service)
+    }
+
+    pub(crate) fn statuses(&self) -> Vec<ProgramStatus> {
+        self.statuses.lock().or_abort().values().cloned().collect()
     }
 }
 
@@ -65,9 +80,9 @@ struct Program<'a> {
 
 impl Program<'_> {
     async fn serve(&mut self, token: &Token, call: &mut Call, first: WorldRequest) -> Ended {
-        self.shared.programs.services.lock().or_abort().insert(self.number, self.node.cluster.clone());
         let mut feed = Feed::new(self.shared, token);
         let mut world = World::default();
+        self.report(&world, &[]);
         world.handle(kind_of(&first.type_url)?, first)?;
         loop {
             let services = world.services();
@@ -79,7 +94,7 @@ impl Program<'_> {
                     call.send(&response).await?;
                 }
             }
-            self.report(feed.problems());
+            self.report(&world, feed.problems());
             let request: WorldRequest = tokio::select! {
                 request = call.receive() => request?,
                 () = feed.changed() => continue,
@@ -93,8 +108,8 @@ impl Program<'_> {
         }
     }
 
-    /// Logs the problems that are new.
-    fn report(&mut self, problems: &[String]) {
+    /// Publishes the status, and logs the problems that are new.
+    fn report(&mut self, world: &World, problems: &[String]) {
         let programs = &self.shared.programs;
         for problem in problems.iter().filter(|it| !self.problems.contains(it)) {
             programs.problems.write(programs.started_at.elapsed(), problem.clone(), |_| {
@@ -102,11 +117,14 @@ impl Program<'_> {
             });
         }
         self.problems = problems.to_vec();
+        let service = self.node.cluster.clone();
+        let status = ProgramStatus { service, has_rejected: world.has_rejected(), has_problems: !problems.is_empty() };
+        programs.statuses.lock().or_abort().insert(self.number, status);
     }
 }
 
 impl Drop for Program<'_> {
     fn drop(&mut self) {
-        self.shared.programs.services.lock().or_abort().remove(&self.number);
+        self.shared.programs.statuses.lock().or_abort().remove(&self.number);
     }
 }

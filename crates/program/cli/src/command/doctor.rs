@@ -15,7 +15,7 @@ use crate::flags::DoctorFlags;
 
 const ROUTE: &str = "/v1/operator/doctor";
 const FAILED: &str = "Error examining the cluster";
-/// An examination takes at most half of this. A monitor must not hang on a frozen agent.
+/// An examination takes at most two thirds of this. A monitor must not hang on a frozen agent.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long reporting a backup may take. The agent waits two seconds for the servers.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -32,6 +32,8 @@ struct Diagnosis {
     status: Status,
     datacenter: String,
     examined: Vec<String>,
+    #[serde(default)]
+    other_agents: usize,
     findings: Vec<Finding>,
     ignored: Vec<Finding>,
 }
@@ -147,7 +149,7 @@ fn describe(diagnosis: &Diagnosis) -> String {
     text + &printable::line(&summary(diagnosis))
 }
 
-fn summary(Diagnosis { datacenter, examined, findings, ignored, .. }: &Diagnosis) -> String {
+fn summary(Diagnosis { datacenter, examined, other_agents, findings, ignored, .. }: &Diagnosis) -> String {
     let kinds = [("critical", "critical problem"), ("warning", "warning"), ("note", "note")];
     let counts = kinds.into_iter().filter_map(|(severity, noun)| {
         let count = findings.iter().filter(|finding| finding.severity == severity).count();
@@ -156,7 +158,12 @@ fn summary(Diagnosis { datacenter, examined, findings, ignored, .. }: &Diagnosis
     let found = if findings.is_empty() { "no problems".to_owned() } else { Vec::from_iter(counts).join(", ") };
     let mut text = format!("Found {found} in {datacenter}.");
     if !examined.is_empty() {
-        text += &format!(" Examined: {}.", examined.join(", "));
+        let others = match other_agents {
+            0 => String::new(),
+            1 => " and 1 client agent".to_owned(),
+            count => format!(" and {count} client agents"),
+        };
+        text += &format!(" Examined: {}{others}.", examined.join(", "));
     }
     if !ignored.is_empty() {
         let codes: BTreeSet<&str> = ignored.iter().map(|finding| &*finding.code).collect();
@@ -207,11 +214,12 @@ mod tests {
             status: Status::Warning,
             datacenter: "dc1".into(),
             examined: vec!["a\nb".into()],
+            other_agents: 2,
             findings: vec![finding("a\nCRITICAL \u{1b}[2J", "Wait.")],
             ignored: vec![finding("", "")],
         };
         let expected = "WARNING no-backup\n  a\\nCRITICAL \\u{1b}[2J\n  Fix: Wait.\n\n\
-            Found 1 warning in dc1. Examined: a\\nb. Ignored: no-backup.";
+            Found 1 warning in dc1. Examined: a\\nb and 2 client agents. Ignored: no-backup.";
         assert_eq!(describe(&diagnosis), expected);
         assert_eq!(printable_json("[\n\"\u{9b}\u{202e}é\"]"), "[\n\"\\u009b\\u202eé\"]");
     }

@@ -5,7 +5,7 @@ use crate::code::Code;
 use crate::evidence::{Evidence, Node};
 use crate::finding::Finding;
 use crate::report::{Exposure, Tokenless};
-use crate::text::{list, names};
+use crate::text::{labelled, list, names};
 
 const LOCAL_SCRIPTS: &str = "Move any script checks that were registered through the API into configuration files. Then \
     replace `enable_script_checks` with `enable_local_script_checks`, and restart one agent at a time.";
@@ -30,7 +30,7 @@ pub(super) fn findings(evidence: &Evidence) -> Vec<Finding> {
         api.tokenless().into_iter().chain(others.into_iter().flatten()).map(move |it| (it, node))
     });
     let apis = grouped(apis).into_iter().map(|((code, rest, remedy), nodes)| {
-        let message = format!("The HTTP API of {} {rest}.", list(nodes.iter().copied().map(with_address)));
+        let message = format!("The HTTP API of {} {rest}.", labelled(&nodes, with_address));
         Finding::new(code, &nodes, message, remedy)
     });
     apis.collect()
@@ -38,7 +38,10 @@ pub(super) fn findings(evidence: &Evidence) -> Vec<Finding> {
 
 fn with_address(node: &Node) -> String {
     let address = node.report().and_then(|report| report.exposure.api_address.as_deref());
-    format!("{} ({})", node.name, address.unwrap_or_default())
+    match address.unwrap_or_default() {
+        "" => node.name.clone(),
+        address => format!("{} ({address})", node.name),
+    }
 }
 
 /// An API on the network.
@@ -53,7 +56,7 @@ struct Api<'a> {
 impl<'a> Api<'a> {
     fn new(evidence: &'a Evidence, node: &'a Node, exposure: &'a Exposure) -> Self {
         let having = |tokenless: &Tokenless| {
-            let deciding = evidence.reports().filter(|(other, report)| other.id == node.id || report.server.is_some());
+            let deciding = evidence.reports().filter(|(other, it)| std::ptr::eq(*other, node) || it.server.is_some());
             Vec::from_iter(deciding.filter(|(_, report)| report.exposure.tokenless == *tokenless).map(|(node, _)| node))
         };
         let open = [&Tokenless::AclsOff, &Tokenless::AllowedByDefault].into_iter().find(|it| !having(it).is_empty());

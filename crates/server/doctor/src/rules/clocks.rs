@@ -8,6 +8,8 @@ use crate::text::span;
 /// Synchronized clocks agree within a tenth of this.
 const DIFFERENCE_MS_MAX: i64 = 1_000;
 
+pub(super) const USE_NTP: &str = "Synchronize the clocks with NTP, for example with `timedatectl set-ntp true`.";
+
 pub(super) fn findings(evidence: &Evidence) -> Vec<Finding> {
     let mut clocks: Vec<(&Node, ClockOffset)> =
         evidence.nodes.iter().filter_map(|node| Some((node, node.examined.as_ref().ok()?.clock))).collect();
@@ -22,8 +24,7 @@ pub(super) fn findings(evidence: &Evidence) -> Vec<Finding> {
             if difference_ms > 0 { "ahead of" } else { "behind" },
             reference.name
         );
-        let remedy = "Synchronize the clocks with NTP, for example with `timedatectl set-ntp true`.";
-        Finding::new(Code::ClockOffset, &[node], message, remedy)
+        Finding::new(Code::ClockOffset, &[node], message, USE_NTP)
     };
     clocks.iter().filter(|(_, clock)| clock.proven_difference_ms(usual) > DIFFERENCE_MS_MAX).map(finding).collect()
 }

@@ -44,9 +44,10 @@ fn parts(evidence: &Evidence) -> impl Iterator<Item = Finding> {
         Finding::new(Code::NotExamined, &[node], message, "Check its `data_dir` with `ls` and `df`.")
     });
     let without_token = evidence.reports().filter(|(_, report)| report.exposure.tokenless == Tokenless::Unknown);
-    without_space.chain(without_token.map(|(node, _)| {
-        let message = format!("Could not look up what requests without a token may do on {}.", node.name);
-        Finding::new(Code::NotExamined, &[node], message, "Run `quorate doctor` again once there is a leader.")
+    let nodes: Vec<&Node> = without_token.map(|(node, _)| node).collect();
+    without_space.chain((!nodes.is_empty()).then(|| {
+        let message = format!("Could not look up what requests without a token may do on {}.", names(&nodes));
+        Finding::new(Code::NotExamined, &nodes, message, "Run `quorate doctor` again once there is a leader.")
     }))
 }
 

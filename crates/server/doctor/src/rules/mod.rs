@@ -6,8 +6,10 @@ mod certificates;
 mod clocks;
 mod disks;
 mod encryption;
+mod fleet;
 mod gaps;
 mod ports;
+mod proxies;
 mod quorum;
 mod restart;
 mod servers;
@@ -24,15 +26,17 @@ use crate::finding::Finding;
 
 pub use self::quorum::{without_cluster, without_servers};
 
-const RULES: [fn(&Evidence) -> Vec<Finding>; 15] = [
+const RULES: [fn(&Evidence) -> Vec<Finding>; 17] = [
     access::findings,
     backups::findings,
     certificates::findings,
     clocks::findings,
     disks::findings,
     encryption::findings,
+    fleet::findings,
     gaps::findings,
     ports::findings,
+    proxies::findings,
     quorum::findings,
     restart::findings,
     servers::findings,
@@ -52,7 +56,7 @@ const WITH_CONSUL: &str = "These servers run Consul. Start those that are down, 
     one, or to recover from a lost majority, follow Consul's manual.";
 
 /// What an election, a restart or a busy machine can cause for a moment.
-const MOMENTARY: [Code; 12] = [
+const MOMENTARY: [Code; 14] = [
     Code::NoServer,
     Code::NoLeader,
     Code::NoFailureTolerance,
@@ -63,6 +67,8 @@ const MOMENTARY: [Code; 12] = [
     Code::NoVote,
     Code::NoZoneTolerance,
     Code::SyncFailing,
+    Code::XdsFailing,
+    Code::CertificateNotLoaded,
     Code::ReplicationFailing,
     Code::NotExamined,
 ];

@@ -85,6 +85,16 @@ impl Known {
         Some(&view.part)
     }
 
+    /// The services that a caller has views of. This doesn't count as a use.
+    pub(crate) fn services<'a>(&'a self, permissions: &'a Permissions) -> impl Iterator<Item = (&'a str, &'a Part)> {
+        self.views.iter().filter_map(move |(view_key, view)| match &view_key.subject {
+            Subject::Instances(Reach::Direct, name) if view_key.permissions == *permissions => {
+                Some((&**name, &*view.part))
+            }
+            _ => None,
+        })
+    }
+
     fn insert(&mut self, view_key: &ViewKey, view: View) {
         self.entries += view.part.entries;
         self.index = self.index.max(view.part.index);

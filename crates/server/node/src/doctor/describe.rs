@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::{OptionFuture, join, join3};
 use quorate_base::disk::Usage;
-use quorate_doctor::{Condition, DiskSpace, Exposure, NodeReport, Rollout, ServerReport, Tokenless};
+use quorate_doctor::{CertificateFiles, Condition, DiskSpace, Exposure, NodeReport, Rollout, ServerReport, Tokenless};
 use quorate_gossip::Gossip;
 use quorate_protocol::{Access, Caller, DefaultPolicy, Refusal, ReplicationStatus, Resource};
 use tokio::time::timeout;
@@ -36,6 +36,13 @@ struct OnDisk {
 impl Doctor {
     pub(super) async fn describe(&self) -> Result<NodeReport, Refusal> {
         let setup = self.setup()?;
+        let server = OptionFuture::from(self.role.server().map(|server| self.describe_server(server, setup)));
+        let (report, server) = join(self.describe_agent(setup), server).await;
+        Ok(NodeReport { clock_ms: self.local.host.wall.now_ms(), server, ..report })
+    }
+
+    /// What every agent has to say.
+    pub(super) async fn describe_agent(&self, setup: &AgentSetup) -> NodeReport {
         let mut exposure = setup.exposure.borrow().clone();
         if self.local.joiner.get().is_some_and(|joiner| joiner.is_open()) {
             exposure.tls = Rollout::NotStarted;
@@ -43,19 +50,31 @@ impl Doctor {
                 exposure.gossip = Rollout::NotStarted;
             }
         }
-        let server = OptionFuture::from(self.role.server().map(|server| self.describe_server(server, setup)));
+        let files = timeout(LOOKUP_TIMEOUT, self.look_at_certificates(setup));
         let tokenless = timeout(LOOKUP_TIMEOUT, self.tokenless(&exposure));
         let sync_problem = timeout(LOOKUP_TIMEOUT, (setup.sync_problem)());
-        let (server, tokenless, sync_problem) = join3(server, tokenless, sync_problem).await;
+        let (files, tokenless, sync_problem) = join3(files, tokenless, sync_problem).await;
         let tokenless = tokenless.ok().flatten().unwrap_or(Tokenless::Unknown);
-        Ok(NodeReport {
+        NodeReport {
             clock_ms: self.local.host.wall.now_ms(),
             exposure: Exposure { tokenless, ..exposure },
             certificates: (setup.expiring_certificates)(),
             unsaved_tokens: (setup.unsaved_tokens)(),
             sync_problem: sync_problem.ok().flatten(),
-            server,
-        })
+            server: None,
+            certificate_files: files.ok().flatten().unwrap_or_else(|| vec![CertificateFiles::NotRead]),
+            xds_problems: (setup.xds_problems)(),
+        }
+    }
+
+    async fn look_at_certificates(&self, setup: &AgentSetup) -> Option<Vec<CertificateFiles>> {
+        let turn = self.certificates_turn.clone().lock_owned().await;
+        let certificate_files = setup.certificate_files.clone();
+        let look = move || {
+            let _turn = turn;
+            certificate_files()
+        };
+        self.local.host.offload(look).await
     }
 
     async fn describe_server(&self, server: &Server, setup: &AgentSetup) -> ServerReport {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::{join_all, join3};
-use quorate_doctor::{Build, Evidence, Examined, Gap, Leadership, Node, Role};
+use quorate_doctor::{Build, Evidence, Examined, Fleet, Gap, Leadership, Node, Role};
 use quorate_protocol::tags::{is_server, quorate_build};
-use quorate_protocol::{Caller, NodeId, Status, UpgradeStage};
+use quorate_protocol::{Caller, Status, UpgradeStage};
 use quorate_state::FORMAT_BASELINE;
 
 use super::Doctor;
@@ -37,6 +37,7 @@ impl Doctor {
             leadership: leadership(view.status.as_ref()),
             client_builds: self.client_builds(),
             pending_format: view.status.as_ref().and_then(|status| self.pending_format(status)),
+            fleet: Fleet::default(),
         }
     }
 
@@ -50,7 +51,7 @@ impl Doctor {
 
     fn own_node(&self, examined: Result<Examined, Gap>) -> Node {
         let role = if self.role.is_server() { Role::Unlisted } else { Role::Client };
-        let node = Node { role, ..bare_node(self.local.id, &self.local.name, examined) };
+        let node = Node { role, ..Node::new(self.local.id, &self.local.name, examined) };
         match self.gossip.as_ref().and_then(|gossip| gossip.member(gossip.name())) {
             Some(member) => with_gossip(node, &Member::from(&member)),
             None => node,
@@ -98,14 +99,14 @@ fn other_node(member: &Member, examined: Result<Examined, Gap>, view: &View) -> 
     let configured = view.status.as_ref().map_or(&[][..], |status| &status.servers);
     let is_removed = !configured.is_empty() && configured.iter().all(|server| server.id != id);
     let is_gone = is_removed && member.presence != Presence::Alive && examined.is_err();
-    (!is_gone).then(|| with_gossip(bare_node(id, &member.name, examined), member))
+    (!is_gone).then(|| with_gossip(Node::new(id, &member.name, examined), member))
 }
 
 /// Says who votes, who is healthy and in which zone, and adds the servers that gossip doesn't know.
 fn add_raft_configuration(nodes: &mut Vec<Node>, view: &View) {
     for server in view.status.iter().flat_map(|status| &status.servers) {
         let position = nodes.iter().position(|node| node.id == server.id).unwrap_or_else(|| {
-            nodes.push(bare_node(server.id, &server.name, Err(Gap::NotInPool)));
+            nodes.push(Node::new(server.id, &server.name, Err(Gap::NotInPool)));
             nodes.len() - 1
         });
         let node = &mut nodes[position];
@@ -113,23 +114,6 @@ fn add_raft_configuration(nodes: &mut Vec<Node>, view: &View) {
         let health = view.health.iter().find(|health| health.id == server.id);
         node.is_healthy = health.map(|health| health.healthy);
         node.zone = health.and_then(|health| health.placement.zone()).map(str::to_owned);
-    }
-}
-
-fn bare_node(id: NodeId, name: &str, examined: Result<Examined, Gap>) -> Node {
-    let name = name.to_owned();
-    Node {
-        id,
-        name,
-        role: Role::Unlisted,
-        address: None,
-        server_port: None,
-        build: None,
-        expected_servers: 0,
-        is_read_replica: false,
-        zone: None,
-        is_healthy: None,
-        examined,
     }
 }
 

@@ -8,24 +8,26 @@ use futures_util::future::try_join_all;
 use quorate_auth::{Method, NoWeb, Web, check_rule};
 use quorate_base::Host;
 use quorate_doctor::{EntryKind, Finding, InvalidEntry, Naming};
-use quorate_protocol::{Access, AclQuery, Answer, Caller, Consistency, Query, Resource, calls};
+use quorate_protocol::{Access, AclQuery, Answer, Caller, Consistency, Permissions, Query, Resource, calls};
 use quorate_state::{AclEntry, built_in_policy_name, fold};
 use tokio::time::{Instant, timeout};
 
-use super::describe::LOOKUP_TIMEOUT;
 use super::direct::ANSWER_TIMEOUT;
 use super::{DIAGNOSIS_TTL, Doctor};
 
 impl Doctor {
     /// The findings about ACL entries, as far as this caller may see them. A client agent reads the entries with the
     /// caller's token.
-    pub(super) async fn acl_findings(self: &Arc<Self>, caller: &Caller) -> Vec<Finding> {
+    pub(super) async fn acl_findings(
+        self: &Arc<Self>,
+        caller: &Caller,
+        permissions: Option<&Permissions>,
+    ) -> Vec<Finding> {
         // Consul's servers read their entries in their own way.
         if self.role.router().uses_upstream() || self.role.is_server() && self.acl.config().is_none() {
             return Vec::new();
         }
-        let permissions = timeout(LOOKUP_TIMEOUT, self.acl.cluster_permissions(caller)).await;
-        let may_read = permissions.is_ok_and(|it| it.is_ok_and(|it| it.allows(Resource::Acl, Access::Read, "")));
+        let may_read = permissions.is_some_and(|it| it.allows(Resource::Acl, Access::Read, ""));
         if !may_read && !self.role.is_server() {
             return Vec::new();
         }

@@ -18,6 +18,9 @@ use crate::server::Server;
 /// The gossip query that only the leader answers.
 pub(crate) const WHO_LEADS: &str = "quorate:who-leads";
 
+/// Answers a gossip query, or ignores it.
+pub(crate) type Responder = Box<dyn Fn(&Asked) -> BoxFuture<'static, Option<Bytes>> + Send + Sync>;
+
 /// The rules of a pool of Quorate.
 pub struct Admission {
     /// What this node announces at its start.
@@ -28,12 +31,14 @@ pub struct Admission {
     pub(crate) original: watch::Sender<Option<Previewed>>,
     /// Who answers [`WHO_LEADS`].
     pub(crate) server: OnceLock<Weak<Server>>,
+    /// Who answers all other queries.
+    pub(crate) responder: OnceLock<Responder>,
 }
 
 impl Admission {
     pub(crate) fn new(own: Own, cluster: ClusterId, is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>) -> Self {
-        let (original, server) = Default::default();
-        Self { own, cluster: Arc::new(cluster), is_allowed, original, server }
+        let (original, server, responder) = Default::default();
+        Self { own, cluster: Arc::new(cluster), is_allowed, original, server, responder }
     }
 
     /// Whether members may be at this address.
@@ -72,6 +77,9 @@ impl Owner for Admission {
     }
 
     fn answer(&self, asked: &Asked) -> BoxFuture<'static, Option<Bytes>> {
+        if let Some(respond) = self.responder.get().filter(|_| asked.name != WHO_LEADS) {
+            return respond(asked);
+        }
         let server = self.server.get().filter(|_| asked.name == WHO_LEADS).cloned();
         Box::pin(async move { server?.upgrade()?.leads().then(Bytes::new) })
     }

@@ -15,7 +15,7 @@ impl Router {
     }
 
     /// The newest format that a request may need. The leader activates it if the request is a write.
-    pub(super) fn format_on_demand(&self) -> Format {
+    pub(crate) fn format_on_demand(&self) -> Format {
         let newest = self.local.format_newest;
         // An older server that gossip still lists is no part of a cluster that was finalized.
         self.peers().map_or(newest, |peers| peers.format().min(newest)).max(self.format())

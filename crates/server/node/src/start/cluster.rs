@@ -203,6 +203,7 @@ impl Started {
             if let Some(sightings) = sightings {
                 node.0.doctor.sightings.get_or_init(|| sightings);
             }
+            admission.responder.get_or_init(|| node.0.doctor.responder());
             host.spawn(moves::follow(Arc::downgrade(&node.0), connections.clone()));
             Ok(Self { node, gossip, connections, announcement, cluster, admission, bootstrap, wan })
         })

@@ -170,8 +170,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         metrics.clone(),
     );
     let datacenters = Arc::new(datacenters);
-    let own = (local.clone(), store.clone());
-    let doctor = Doctor::new(own, role.clone(), acl.clone(), leader.clone(), datacenters.clone(), gossip);
+    let doctor = Doctor::new(base.clone(), role.clone(), acl.clone(), leader.clone(), datacenters.clone(), gossip);
     let service_ca =
         ServiceIssuer::new(base, role.clone(), acl.clone(), datacenters.clone(), metrics, config.service_ca);
     Ok(Node {

@@ -1,11 +1,13 @@
 //! The findings that need nodes of different releases, or minutes to pass, and the time that an examination takes.
 
+use std::collections::BTreeSet;
+use std::iter::empty;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_doctor::{Code, Diagnosis, Exposure};
-use quorate_node::AgentSetup;
+use quorate_node::{AgentSetup, entry_digests};
 use quorate_protocol::calls;
 use quorate_state::{FORMAT_BASELINE, FORMAT_NEWEST, Operation};
 use tokio::sync::watch;
@@ -15,17 +17,22 @@ use crate::cluster::world::*;
 
 const CLIENT: u8 = 4;
 /// Long enough for the last diagnosis to expire.
-const EXPIRY: Duration = Duration::from_secs(4);
+pub(crate) const EXPIRY: Duration = Duration::from_secs(4);
 
 /// Does for all nodes what the binary does, and records a backup.
-async fn prepare(world: &World) {
+pub(crate) async fn prepare(world: &World) {
     SERVERS.into_iter().chain(CLIENTS).for_each(|number| set_up(world, number));
     until("it can write", async || world.write(CLIENT, "started", "").await.is_ok()).await;
     world.node(CLIENT).call(calls::announce_backup()).await.expect("a server records it");
 }
 
 fn set_up(world: &World, number: u8) {
-    world.node(number).set_agent_setup(AgentSetup {
+    world.node(number).set_agent_setup(setup(number));
+}
+
+/// The setup of an agent without services or problems.
+pub(crate) fn setup(number: u8) -> AgentSetup {
+    AgentSetup {
         directory: "/".into(),
         is_in_memory: false,
         exposure: watch::channel(Exposure::default()).1,
@@ -33,14 +40,18 @@ fn set_up(world: &World, number: u8) {
         deleted_files: Arc::new(|| Ok(Vec::new())),
         unsaved_tokens: Box::new(Vec::new),
         sync_problem: Box::new(|| Box::pin(async { None })),
-    });
+        entries: Arc::new(move || entry_digests(&ip(number).to_string(), empty(), empty())),
+        serves_dns: true,
+        certificate_files: Arc::new(Vec::new),
+        xds_problems: Box::new(BTreeSet::new),
+    }
 }
 
-async fn diagnose(world: &World, node: u8) -> Arc<Diagnosis> {
+pub(crate) async fn diagnose(world: &World, node: u8) -> Arc<Diagnosis> {
     world.node(node).call(calls::diagnose()).await.expect("everybody may ask")
 }
 
-async fn until_found(world: &World, node: u8, codes: &[Code]) {
+pub(crate) async fn until_found(world: &World, node: u8, codes: &[Code]) {
     let names: Vec<&str> = codes.iter().map(|code| code.name()).collect();
     let is_found = async || {
         sleep(Duration::from_secs(1)).await;
@@ -60,7 +71,7 @@ async fn a_server_of_an_older_release_is_reported_until_it_is_upgraded() {
     .await;
     prepare(&world).await;
     for node in [1, CLIENT] {
-        until_found(&world, node, &[Code::MixedReleases]).await;
+        until_found(&world, node, &[Code::NotExamined, Code::MixedReleases]).await;
     }
     world.restart(2, |_, _| {}).await;
     prepare(&world).await;

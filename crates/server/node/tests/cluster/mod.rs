@@ -16,6 +16,7 @@ mod joining;
 mod members;
 mod prepared;
 mod reads;
+mod survey;
 mod upgrades;
 mod views;
 mod voters;

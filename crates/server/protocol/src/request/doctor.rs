@@ -1,17 +1,18 @@
-//! Requests that examine a cluster, and record its backups. The node that gets one answers it itself.
+//! Requests that examine a cluster, and record its backups. The leader answers those of a survey. The node
+//! that gets any other answers it itself.
 
 use std::sync::Arc;
 
-use quorate_doctor::{Diagnosis, NodeReport, Path};
+use quorate_doctor::{Diagnosis, NodeReport, Path, Survey};
 
 use super::Reply;
 use super::table::requests;
-use crate::doctor::DoctorReply;
+use crate::doctor::{CheckIn, DoctorReply};
 
 requests! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub enum DoctorRequest {
-        /// Examines the servers and this agent, and says what is wrong. It needs `operator:read`.
+        /// Examines the datacenter, and says what is wrong. It needs `operator:read`.
         Diagnose => {
             tag: 1,
             call: diagnose -> Arc<Diagnosis> = DoctorReply::Diagnosis(diagnosis) in Doctor => diagnosis,
@@ -42,6 +43,19 @@ requests! {
             tag: 5,
             call: record_backup -> () = Reply::Done => (),
             rules: Rules::new(Idempotent, Unlimited, Cluster, Agent, Need::ACL_WRITE),
+        }
+        /// Has the leader compare all agents with the catalog, for the agent with this name.
+        Survey(asker: String) => {
+            tag: 6 since 22,
+            call: survey -> Option<Survey> = DoctorReply::Survey(survey) in Doctor => survey,
+            rules: Rules::new(Idempotent, Unlimited, Data, Leader, Need::OPERATOR_READ),
+        }
+        /// An agent's part in a survey. Its token is the one for DNS, and may be unknown. The leader ignores it unless
+        /// it waits for that agent.
+        CheckIn(check_in: Box<CheckIn>) => {
+            tag: 7 since 22,
+            call: check_in -> bool = DoctorReply::CheckedIn(is_wanted_again) in Doctor => is_wanted_again,
+            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
         }
     }
 }

@@ -18,8 +18,10 @@ pub(crate) struct DiagnosisView<'a> {
     agent: &'a str,
     /// When the examination ended.
     examined_at: String,
-    /// The nodes that were examined.
+    /// The servers that were examined, and that agent.
     examined: &'a [String],
+    /// How many other client agents were examined.
+    other_agents: usize,
     /// What was found, worst first.
     findings: Vec<FindingView<'a>>,
     /// The findings that `ignore` names.
@@ -36,7 +38,7 @@ struct FindingView<'a> {
     /// `critical`, `warning` or `note`.
     severity: &'static str,
     /// The nodes concerned; none if it concerns the whole cluster. For `port-blocked`, the last is the one that can't
-    /// be reached.
+    /// be reached. Other client agents are named only to a token that may read all nodes, and only the first few.
     nodes: &'a [String],
     /// What was found, with the measured value.
     message: &'a str,
@@ -57,6 +59,7 @@ impl<'a> DiagnosisView<'a> {
             agent: &diagnosis.agent,
             examined_at: date::json_text(diagnosis.examined_at_ms),
             examined: &diagnosis.examined,
+            other_agents: diagnosis.other_agents,
             findings: findings.into_iter().map(FindingView::of).collect(),
             ignored: ignored.into_iter().map(FindingView::of).collect(),
         }

@@ -68,7 +68,8 @@ export function ofChecks(failing, all, since) {
  * @returns {Problem[]} */
 export const ofDoctor = ({ Findings }, failing, since) =>
   Findings.flatMap(({ Code, Severity, Nodes, Message, Remedy, Since }) => {
-    if (Severity === "note") return [];
+    // A failed node has a line of its own.
+    if (Severity === "note" || Code === "agent-unreachable") return [];
     const server = OF_FAILED_SERVER.includes(Code) && Nodes.length === 1 && Nodes[0];
     const text = since([failing.filter((check) => check.Node === server && check.CheckID === "serfHealth")]);
     return { ...problem(Severity, Message, "", link("servers"), { text, seenAt: Since }), remedy: Remedy };

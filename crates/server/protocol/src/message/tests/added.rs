@@ -19,7 +19,7 @@ pub(super) fn requests(since: Format) -> Vec<(String, Request)> {
         3 => bodies_of_format_3(),
         4 => bodies_of_format_4(),
         5 => [bodies_of_format_5(), summary_queries()].concat(),
-        22 => crate::codec::tests::rollbacks::requests(),
+        22 => [crate::codec::tests::rollbacks::requests(), super::survey::requests()].concat(),
         20 => crate::codec::tests::joining_later::requests(),
         19 => crate::codec::tests::joining::requests(),
         18 => super::dry_run::requests(),
@@ -206,6 +206,7 @@ fn execution() -> Execution {
 /// The replies introduced in this format, by name.
 pub(super) fn replies(since: Format) -> Vec<(&'static str, Reply)> {
     match since {
+        22 => super::survey::replies(),
         20 => crate::codec::tests::joining_later::replies(),
         19 => crate::codec::tests::joining::replies(),
         18 => super::dry_run::replies(),

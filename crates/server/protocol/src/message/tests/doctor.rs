@@ -56,6 +56,7 @@ fn diagnosis() -> DoctorReply {
         datacenter: "dc1".into(),
         examined_at_ms: 1,
         examined: vec!["s1".into()],
+        other_agents: 0,
         findings: [Severity::Critical, Severity::Warning, Severity::Note].map(finding).into(),
     };
     DoctorReply::Diagnosis(diagnosis.into())
@@ -114,6 +115,7 @@ fn report(condition: Condition, tokenless: Tokenless) -> DoctorReply {
             unsaved_tokens: vec!["dns".into()],
             sync_problem: None,
             server: Some(server),
+            ..NodeReport::default()
         }
         .into(),
     )

@@ -11,6 +11,7 @@ mod inspect;
 mod onsets;
 mod permissions;
 mod refusals;
+mod survey;
 mod values;
 
 use std::ops::RangeInclusive;
@@ -46,8 +47,8 @@ fn replies_of(format: Format) -> Vec<(String, Result<Reply, Refusal>)> {
         FORMAT_FIRST => replies(),
         2 => Vec::new(),
         22 => {
-            let of_restores = crate::codec::tests::rollbacks::replies().into_iter();
-            of_restores.map(|(name, reply)| (name.to_owned(), Ok(reply))).chain(permissions::replies()).collect()
+            let replies = crate::codec::tests::rollbacks::replies().into_iter().chain(added::replies(format));
+            replies.map(|(name, reply)| (name.to_owned(), Ok(reply))).chain(permissions::replies()).collect()
         }
         21 => refusals::added().into_iter().map(|(name, refusal)| (name.to_owned(), Err(refusal))).collect(),
         _ => added::replies(format).into_iter().map(|(name, reply)| (name.to_owned(), Ok(reply))).collect(),

@@ -25,6 +25,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     let diagnosis = Diagnosis {
         agent: "c1".into(),
         datacenter: "dc1".into(),
+        other_agents: 0,
         examined_at_ms: 400,
         examined: Vec::new(),
         findings: vec![finding],

@@ -25,8 +25,8 @@ fn doctor() -> Vec<Operation> {
     vec![
         get("/v1/operator/doctor", "examine_cluster", "Find what is wrong or risky")
             .about(
-                "This is what `quorate doctor` prints. It works without a leader, and takes up to five seconds if servers
-                are silent. [Its page](../../operating/doctor.md) lists the findings.",
+                "This is what `quorate doctor` prints. It works without a leader, and takes up to six seconds if agents
+                are silent, or 15 with 10,000 agents. [Its page](../../operating/doctor.md) lists the findings.",
             )
             .answers(answer::<DiagnosisView<'_>>(), "The findings. The status is 200 even if they are critical."),
         put("/v1/operator/doctor/backup", "report_backup", "Report a backup")

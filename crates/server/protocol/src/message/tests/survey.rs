@@ -1,0 +1,70 @@
+//! What format 22 has added for the doctor's surveys. The values of `requests` and `replies` never change.
+
+use quorate_doctor::{CertificateFiles, Diagnosis, Group, NodeReport, Survey, Symptom, XdsProblem};
+
+use crate::{Body, CachedService, CheckIn, DoctorReply, DoctorRequest, EntryDigests, Reply};
+
+pub(super) fn requests() -> Vec<(String, Body)> {
+    let check_in = CheckIn {
+        survey: 1,
+        node: "c1".into(),
+        report: report(),
+        entries: EntryDigests { services: 2, checks: u64::MAX },
+        dns: Some(vec![CachedService { name: "web".into(), index: 3, digest: 4 }]),
+    };
+    let all = [("survey", DoctorRequest::Survey("c1".into())), ("check-in", DoctorRequest::CheckIn(check_in.into()))];
+    all.map(|(name, request)| (format!("doctor-{name}"), request.into())).into()
+}
+
+pub(super) fn replies() -> Vec<(&'static str, Reply)> {
+    let diagnosis = Diagnosis {
+        agent: "c1".into(),
+        datacenter: "dc1".into(),
+        examined_at_ms: 1,
+        examined: vec!["s1".into()],
+        other_agents: 300,
+        findings: Vec::new(),
+    };
+    let all = [
+        ("doctor-survey", DoctorReply::Survey(Some(survey()))),
+        ("doctor-survey-pending", DoctorReply::Survey(None)),
+        ("doctor-checked-in", DoctorReply::CheckedIn(true)),
+        ("doctor-diagnosis-of-fleet", DoctorReply::Diagnosis(diagnosis.into())),
+    ];
+    all.map(|(name, reply)| (name, reply.into())).into()
+}
+
+fn survey() -> Survey {
+    use Symptom::*;
+    let group = Group { servers: ["s1".into()].into(), clients: ["c1".into()].into(), client_count: 300 };
+    let symptoms = [
+        Failed,
+        CutOff("why".into()),
+        ServicesDiffer,
+        ChecksDiffer,
+        DnsTokenRefused,
+        DnsHidesInstances,
+        DnsOutdated,
+        ClockAhead,
+        ClockBehind,
+        Silent,
+        OlderRelease,
+        Consul,
+        LeftOut,
+    ];
+    Survey { symptoms: symptoms.map(|symptom| (symptom, Group::default())).into(), reports: vec![(report(), group)] }
+}
+
+fn report() -> NodeReport {
+    use XdsProblem::*;
+    NodeReport {
+        certificate_files: vec![
+            CertificateFiles::AwaitReload("https".into()),
+            CertificateFiles::AwaitRestart("failover_database".into()),
+            CertificateFiles::Unusable { usage: "grpc".into(), reason: "why".into() },
+            CertificateFiles::NotRead,
+        ],
+        xds_problems: [EnvoyRejects, EnvoyLacks, EnvoyHangs, ProgramRejects, ProgramLacks].into(),
+        ..NodeReport::default()
+    }
+}
