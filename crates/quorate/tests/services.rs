@@ -105,7 +105,7 @@ fn the_log_follows_events_snapshots_and_requests() {
     by_client("snapshot saved: index=");
     agent.tell(&["snapshot", "restore", &archive], b"");
     by_client("snapshot restored: index=");
-    let request = "method=PUT url=/v1/snapshot status=200 from=127.0.0.1 latency=";
+    let request = r#"method=PUT url="/v1/snapshot?report=" status=200 from=127.0.0.1 latency="#;
     until(&mut log, &format!("[DEBUG] agent.http: Request finished: {request}"));
 }
 

@@ -162,7 +162,7 @@ fn measured(registry: &Registry, name: &str) -> f64 {
 
 #[tokio::test(start_paused = true)]
 async fn the_log_snapshots_and_roles_are_measured() {
-    let disk = FaultyDisk::new(3 * SEGMENT_BYTES + (64 << 10));
+    let disk = FaultyDisk::new(5 * SEGMENT_BYTES + (64 << 10));
     let registry = Registry::default();
     let (server, _) = start_measured(&disk, |config| config.snapshot_after_log_bytes = 1 << 30, registry.clone()).await;
     let read = |name| measured(&registry, name);

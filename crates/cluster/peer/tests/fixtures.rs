@@ -20,6 +20,11 @@ fn fixture(name: &str) -> Vec<u8> {
     std::fs::read(folder().join(name)).unwrap()
 }
 
+/// The limits that the fixture `welcome` announces.
+fn limits() -> Limits {
+    Limits { calls_per_connection_max: 8192, ..Limits::default() }
+}
+
 fn greetings() -> [(&'static str, Greeting); 5] {
     let member = Identity { cluster: Some(Uuid::from_u128(7)), ..identity(1) };
     [
@@ -81,7 +86,7 @@ async fn expect(stream: &mut Box<dyn Stream>, expected: &[u8]) {
 #[tokio::test(start_paused = true)]
 async fn a_caller_of_version_1_is_answered() {
     let pipes = Pipes::new(1 << 16);
-    let (_server, _) = serve(&pipes.host(), 2, Limits::default());
+    let (_server, _) = serve(&pipes.host(), 2, limits());
     let mut stream = pipes.host().network.connect(port(2)).await.unwrap();
     stream.write_all(&[PROTOCOL]).await.unwrap();
     stream.write_all(&fixture("hello")).await.unwrap();
@@ -129,7 +134,7 @@ fn longer(name: &str) -> Vec<u8> {
 async fn a_newer_release_is_understood_as_long_as_it_speaks_version_1() {
     for (newest, oldest, is_welcome) in [(2, 1, true), (9, 1, true), (3, 2, false)] {
         let pipes = Pipes::new(1 << 16);
-        let (_server, _) = serve(&pipes.host(), 2, Limits::default());
+        let (_server, _) = serve(&pipes.host(), 2, limits());
         let mut stream = pipes.host().network.connect(port(2)).await.unwrap();
         let mut hello = longer("hello");
         hello[3..5].copy_from_slice(&[oldest, newest]);

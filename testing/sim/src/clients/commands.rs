@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use quorate_protocol::{Answer, Body, Consistency, Query, Reply, Txn, TxnAnswer};
 use quorate_state::{
-    KeyOperation, KeyValue, KeyVerb, LOCK_FLAGS, Operation, Response, Session, SessionId, SessionReference, TxnOperation,
+    KeyOperation, KeyValue, KeyVerb, LOCK_FLAGS, Operation, Response, Session, SessionId, SessionReference,
+    TxnOperation,
 };
 use tokio::time::{Instant, sleep_until, timeout_at};
 
