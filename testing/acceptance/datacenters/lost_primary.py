@@ -122,7 +122,7 @@ def secondary_restored_first(wan: Wan) -> None:
     same([west.read("acl/roles"), west.read(f"acl/token/{tokens[0]['AccessorID']}").get("Policies")], [[], None])
     refused(west.ask("PUT", "acl/token", {"Local": True, "Policies": links}), 500, "No such ACL policy")
     west.restart()
-    east.command(f"snapshot restore {east.data}.snap")
+    east.command(f"snapshot restore -force {east.data}.snap")
     linked(east, west)
     becomes(lambda: policies(west), {"reads"})
     same([works(west, token) for token in tokens], [True, True])

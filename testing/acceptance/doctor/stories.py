@@ -264,6 +264,8 @@ def a_disk_fills_up(site: Site) -> None:
     tools.run("umount", server.data)
     server.start()
     server.await_writes()
+    # That wrote a key, and only an empty cluster takes a different one's snapshot.
+    server.succeed("kv delete ready")
     server.succeed(command_in(finding, "snapshot restore"))
     assert server.get(f"/v1/kv/large?keys&token={TOKEN}")
 

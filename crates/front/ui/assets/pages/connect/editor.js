@@ -53,7 +53,10 @@ export const create = (Kind) => ({
  * @returns {Action} */
 export const erase = (entry) => ({
   title: `Delete ${entry.Kind} ${nameOf(entry)}`,
-  text: entry.Kind === INTENTIONS ? "This deletes every intention with this destination." : "The timeline can undo this if the history keeps old values.",
+  text:
+    entry.Kind === INTENTIONS
+      ? "This deletes every intention with this destination."
+      : "The timeline can undo this if the history keeps old values.",
   verb: "Delete",
   success: "Entry deleted",
   isDestructive: true,

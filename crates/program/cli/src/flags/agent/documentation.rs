@@ -48,7 +48,7 @@ fn kind(kind: Shape) -> &'static str {
 
 /// Who else has the key. `testing/acceptance/config` looks for these words.
 fn origin(key: &Key) -> &'static str {
-    if OWN.contains(&key.path) || key.path.starts_with("failover.") {
+    if OWN.contains(&key.path) || ["backups.", "failover."].iter().any(|block| key.path.starts_with(block)) {
         " *(Quorate's own)*"
     } else if keys::other_releases::has(key.path) {
         " *(not in Consul 1.13)*"
