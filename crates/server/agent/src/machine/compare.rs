@@ -159,9 +159,10 @@ fn is_same_node(here: &Node, there: &Node) -> bool {
         && here.meta == *meta
 }
 
-/// Whether both send clients of the same service to the same place.
+/// Whether a client that finds the catalog's entry by its name or a tag gets the instance that it asked for.
 fn is_same_instance(here: &Service, there: &Service) -> bool {
-    here.name == there.name && here.address == there.address && here.port == there.port
+    let has_its_tags = here.enable_tag_override || there.tags.iter().all(|tag| here.tags.contains(tag));
+    here.name == there.name && here.address == there.address && here.port == there.port && has_its_tags
 }
 
 fn is_same_check(here: &CheckEntry, there: &Check) -> bool {

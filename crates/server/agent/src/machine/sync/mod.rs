@@ -54,8 +54,8 @@ pub(super) struct SyncState {
     /// Denied services that the catalog has in an earlier version. Their checks are written without them, so that a
     /// failure still gets through.
     pub(super) outdated_services: BTreeSet<Id>,
-    /// Services that can't be written, and whose entry in the catalog misleads: it is that of a different service or
-    /// address, or lacks a check that fails. It is removed first, which the agent's own token may do.
+    /// Services that can't be written, and whose entry in the catalog misleads: it is that of a different service,
+    /// address or tag, or lacks a check that fails. It is removed first, which the agent's own token may do.
     pub(super) displacing: BTreeSet<Id>,
     /// How many comparisons in a row have found something to repair.
     pub(super) repairs: u32,
