@@ -48,7 +48,7 @@ def alerts() -> dict[str, str]:
 
 @contextlib.contextmanager
 def server(directory: pathlib.Path) -> Iterator[Server]:
-    """A server with HTTPS, an audit log, request limits and database failover, which copies keys from a second datacenter."""
+    """A server with HTTPS, an audit log, backups, request limits and failover, which copies keys from a second datacenter."""
     tools.run(QUORATE_BIN, "tls", "ca", "create", cwd=directory)
     tools.run(QUORATE_BIN, "tls", "cert", "create", "-server", cwd=directory)
     certificate, wan_port = directory / "dc1-server-consul-0", free_port()
@@ -56,6 +56,7 @@ def server(directory: pathlib.Path) -> Iterator[Server]:
         ports {{ https = {free_port()}, grpc = {free_port()}, serf_wan = {free_port()} }}
         tls {{ https {{ cert_file = "{certificate}.pem", key_file = "{certificate}-key.pem" }} }}
         audit {{ enabled = true, sink "file" {{ path = "{directory}/audit.json" }} }}
+        backups {{ enabled = true }}
         limits {{ request_limits {{ mode = "enforcing", write_rate = 1000 }} }}
         retry_join_wan = ["127.0.0.1:{wan_port}"]
         failover {{ seeds = ["127.0.0.1:{free_port()}"], database {{ user = "quorate" }} }}

@@ -24,7 +24,7 @@ def test_a_deletion_is_undone_from_the_timeline(tab, shop):
     tab.fill("Key prefix", "oops/")
     expect(tab.row("")).to_have_count(3)
     deletion = tab.row('3 keys under "oops/" deleted')
-    expect(deletion).to_contain_text("by token")
+    expect(deletion).to_contain_text("by Initial Management Token")
     tab.click("Undo", deletion)
     tab.asks("leave oops/c: it has changed since")
     tab.asks("recreate oops/<b>")
