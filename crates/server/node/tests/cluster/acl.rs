@@ -30,6 +30,10 @@ async fn closed(down_policy: DownPolicy) -> World {
     for client in CLIENTS {
         until("it finds a server", async || ask(&world, client, &management(), keys()).await.is_ok()).await;
     }
+    // With the policy `deny`, a server refuses every token until it has caught up.
+    for server in SERVERS {
+        until("it is ready", async || world.node(server).readiness().is_ok()).await;
+    }
     world
 }
 
