@@ -16,6 +16,7 @@ use crate::running::{Agent, QUORATE, Scratch, free_port, release, wait_until};
 const FIRST: &str = "6d91b3e";
 const SECOND: &str = "058a797";
 const THIRD: &str = "090f572";
+const FOURTH: &str = "424b236e";
 
 /// The management token of the releases that have ACLs.
 const TOKEN: &str = "11111111-0000-4000-8000-000000000000";
@@ -125,6 +126,11 @@ fn the_directory_of_090f572_opens() {
     assert_opens(THIRD);
 }
 
+#[test]
+fn the_directory_of_424b236e_opens() {
+    assert_opens(FOURTH);
+}
+
 /// The new servers get the converted snapshot, since the log begins after it.
 #[test]
 fn the_server_of_6d91b3e_grows_to_three() {
@@ -144,7 +150,7 @@ fn the_server_of_6d91b3e_grows_to_three() {
 
 #[test]
 fn the_archives_are_restored() {
-    for commit in [FIRST, SECOND, THIRD] {
+    for commit in [FIRST, SECOND, THIRD, FOURTH] {
         let scratch = Scratch::new(&format!("archive-{commit}"));
         let server = Server::start(commit, &scratch, "elsewhere", &["-bootstrap-expect=1"]);
         wait_until("it leads", || server.get("/v1/catalog/node/elsewhere").is_some_and(|node| !node.is_null()));
@@ -203,6 +209,11 @@ async fn the_journals_of_058a797_open() {
 #[tokio::test]
 async fn the_journals_of_090f572_open() {
     assert_journals_open(THIRD).await;
+}
+
+#[tokio::test]
+async fn the_journals_of_424b236e_open() {
+    assert_journals_open(FOURTH).await;
 }
 
 async fn assert_journals_open(commit: &str) {
