@@ -11,6 +11,7 @@
 
 mod capacity;
 mod driver;
+mod duplicate;
 mod events;
 mod joining;
 mod keys;
@@ -24,6 +25,7 @@ mod shared;
 mod start;
 mod streams;
 mod totals;
+mod verdict;
 mod watchers;
 
 use std::collections::BTreeSet;

@@ -56,7 +56,7 @@ use vivaldi::Vivaldi;
 pub use admission::{Admit, Candidate};
 pub use answering::AnswerError;
 pub use asking::{AskError, QUERIES_MAX};
-pub use config::{CLUSTER_TAG, Config, DATACENTER_TAG, ID_TAG, RECONNECT_TIMEOUT_TAG};
+pub use config::{CLUSTER_TAG, Config, DATACENTER_TAG, DUPLICATE_TAG, ID_TAG, RECONNECT_TIMEOUT_TAG};
 pub use leaving::UnknownMember;
 pub use member::Member;
 pub use query::{Ask, Asked, QUERY_TIMEOUT_MAX, QueryId, Response};

@@ -29,10 +29,12 @@ impl Shared {
     pub(super) async fn join(&self, address: SocketAddr, turn: impl Future) -> Result<(), JoinError> {
         let failed = |reason| JoinError { address, reason };
         self.prepare_join(address).await.map_err(failed)?;
+        self.declare_if_copy().map_err(failed)?;
         let turn = turn.await;
         let joined = self.exchange(address, true).await;
         drop(turn);
         if let Err(JoinProblem::RefusesUs(_)) = joined {
+            self.look_for_original(address).await;
             self.owner.join_refused(self.address, Box::pin(self.preview(address))).await;
         }
         joined.map_err(failed)
@@ -45,10 +47,17 @@ impl Shared {
         Ok(())
     }
 
-    /// An exchange in which this side lists no members, so the other side learns nothing.
     pub(super) async fn preview(&self, with: SocketAddr) -> Result<Vec<Previewed>, JoinProblem> {
-        let nothing = Exchange { is_join: false, nodes: Vec::new(), user_state: Bytes::new() };
-        Ok(Previewed::sample(&self.send_exchange(with, nothing).await?))
+        Ok(Previewed::sample(&self.members_of(with).await?))
+    }
+
+    /// An exchange in which this side lists no members, so the other side learns nothing.
+    pub(super) async fn members_of(&self, with: SocketAddr) -> Result<Exchange, JoinProblem> {
+        self.send_exchange(with, Exchange { is_join: false, nodes: Vec::new(), user_state: Bytes::new() }).await
+    }
+
+    pub(super) fn own_tags(&self) -> Tags {
+        self.with_pool(|pool, _| pool.member(&self.name).map(|me| me.tags()).unwrap_or_default())
     }
 
     pub(super) fn ensure_tags(&self, tags: Tags) -> Result<(), InvalidConfig> {

@@ -8,7 +8,6 @@ use tokio::sync::watch;
 
 use super::Gossip;
 use crate::wire::message::{Message, Name, Ping};
-use crate::wire::stream::Frame;
 
 /// Why a ping over a stream failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -93,11 +92,6 @@ impl Gossip {
     /// Pings a member over a new stream.
     pub async fn ping_by_stream(&self, member: &str) -> Result<(), PingError> {
         let address = self.member(member).ok_or(PingError::UnknownMember)?.address();
-        let ping = Frame::Ping(Ping { sequence: 0, node: member.into(), source: None });
-        match self.shared.request(address, ping).await {
-            Ok(Frame::Ack { .. }) => Ok(()),
-            Ok(_) => Err(PingError::Refused),
-            Err(error) => Err(PingError::Unanswered(error.to_string())),
-        }
+        self.shared.ping_at(address, member).await
     }
 }

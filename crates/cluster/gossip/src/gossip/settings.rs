@@ -34,6 +34,8 @@ pub struct Settings {
     /// The first keys of an owner that [replaces them](crate::Gossip::replace_keys) by a different way. They take the place
     /// of all others, and other members can neither list nor change them.
     pub managed_keys: Option<Keyring>,
+    /// Whether it stays out for good once it has met a running member with its id.
+    pub yields_to_original: bool,
     /// Message framing options, which all members must agree on.
     pub options: Options,
     /// How it watches the others, and how long it remembers them.
@@ -55,6 +57,7 @@ impl Settings {
             directory: None,
             keeps_keys: true,
             managed_keys: None,
+            yields_to_original: false,
             options: Options::default(),
             config: Config::default(),
             metrics: Registry::default(),

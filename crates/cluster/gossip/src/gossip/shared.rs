@@ -17,6 +17,7 @@ use super::keys::Keys;
 use super::metrics::Metrics;
 use super::owner::Owner;
 use super::pings::Pinged;
+use super::verdict::Verdict;
 use super::watchers::Watcher;
 use crate::pool::{Pool, QueryId, Response};
 use crate::wire::message::Name;
@@ -55,6 +56,7 @@ pub(super) struct Shared {
     pub(super) started: Instant,
     pub(super) pool: Mutex<Pool>,
     pub(super) keys: Keys,
+    pub(super) verdict: Option<Verdict>,
 
     /// The pool was used, so there may be effects or an earlier deadline.
     pub(super) used: Notify,

@@ -19,6 +19,7 @@ use super::saving;
 use super::settings::{Settings, StartError};
 use super::shared::{Shared, WARNING_INTERVAL};
 use super::totals;
+use super::verdict::Verdict;
 use crate::pool::{Candidate, Identity, Pool, SavedState};
 
 /// How many events are buffered per subscriber. Beyond that, the oldest are lost and counted.
@@ -32,6 +33,7 @@ const PORTS_TRIED_MAX: usize = 16;
 
 pub(super) fn start(host: &Host, settings: Settings, owner: Arc<dyn Owner>) -> Result<Arc<Shared>, StartError> {
     let keys = Keys::load(host, &settings)?;
+    let verdict = Verdict::load(host, &settings);
     let saved = settings.directory.as_ref().map_or_else(SavedState::default, |directory| saving::load(host, directory));
     let (socket, listener, bound) = listen(host, settings.bind)?;
     let address = advertised(bound, settings.advertise)?;
@@ -55,6 +57,7 @@ pub(super) fn start(host: &Host, settings: Settings, owner: Arc<dyn Owner>) -> R
         started,
         pool: Mutex::new(pool),
         keys,
+        verdict,
         used: Notify::new(),
         unsaved: Notify::new(),
         is_stopped: watch::Sender::new(false),

@@ -12,6 +12,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{sleep, timeout};
 
 use super::owner::Previewed;
+use super::pings::PingError;
 use super::shared::{Shared, Warning};
 use crate::wire::message::{Exchange, Message, Name, Ping};
 use crate::wire::stream::{self, Frame, ReceiveError, Sealed, Turn};
@@ -60,6 +61,16 @@ impl From<ReceiveError> for RequestError {
 }
 
 impl Shared {
+    /// Pings over a new stream. Only a member of this name acknowledges it.
+    pub(super) async fn ping_at(&self, address: SocketAddr, member: &str) -> Result<(), PingError> {
+        let ping = Frame::Ping(Ping { sequence: 0, node: member.into(), source: None });
+        match self.request(address, ping).await {
+            Ok(Frame::Ack { .. }) => Ok(()),
+            Ok(_) => Err(PingError::Refused),
+            Err(error) => Err(PingError::Unanswered(error.to_string())),
+        }
+    }
+
     /// Accepts incoming streams.
     pub(super) async fn accept(self: Arc<Self>, mut listener: Box<dyn Listener>) {
         loop {

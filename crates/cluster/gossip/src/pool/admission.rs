@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use super::Pool;
-use super::config::{CLUSTER_TAG, DATACENTER_TAG, ID_TAG};
+use super::config::{CLUSTER_TAG, DATACENTER_TAG, DUPLICATE_TAG, ID_TAG};
 use crate::swim::{NotAdmitted, Others, Owner, Profile, Refused};
 use crate::wire::message::{Alive, Condition, Exchange};
 use crate::wire::serf::{Status, Tags, decode_tags, find_tag};
@@ -27,6 +27,9 @@ pub type Admit = dyn Fn(Candidate<'_>) -> Result<(), NotAdmitted> + Send + Sync;
 pub(super) fn owner(admit: Box<Admit>) -> Owner {
     let admit = move |alive: &Alive, others: Others<'_>| {
         let tags = decode_tags(&alive.meta).map_err(|error| format!("its tags can't be read: {error}"))?;
+        if tags.contains_key(DUPLICATE_TAG) {
+            return Err("it has met another member with its id, so one is a copy of the other".into());
+        }
         admit(Candidate { name: &alive.node, address: alive.address, tags: &tags })?;
         tags.get(CLUSTER_TAG).map_or(Ok(()), |cluster| check_cluster(cluster, tags.get(DATACENTER_TAG), others))
     };

@@ -28,6 +28,9 @@ pub const RECONNECT_TIMEOUT_TAG: &str = "rc_tm";
 /// as the old address does not answer, the member is accepted at the new one.
 pub const ID_TAG: &str = "id";
 
+/// The tag of a member that knows that it is a copy. Nobody admits it.
+pub const DUPLICATE_TAG: &str = "duplicate";
+
 /// The tag in which a member may name its cluster. Members that name different ones are kept apart.
 pub const CLUSTER_TAG: &str = "cluster";
 

@@ -224,6 +224,48 @@ async fn a_clone_is_refused_while_the_original_lives() {
     clone.gossip().join(first.address()).await.unwrap();
 }
 
+fn start_with_id(machine: &mut Machine, name: &str, id: &str) {
+    let tags = Tags::from([(ID_TAG.to_owned(), id.to_owned())]);
+    machine.start(Settings { name: name.to_owned(), tags, yields_to_original: true, ..machine.settings() });
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_clone_that_has_met_the_original_never_takes_its_place() {
+    for name in ["original", "clone"] {
+        let network = MemoryNetwork::new(8);
+        let first = tagged(&network, 1, ID_TAG, "a");
+        let [mut original, mut clone] = [2, 3].map(|number| Machine::new(&network, number));
+        start_with_id(&mut original, "original", "b");
+        original.gossip().join(first.address()).await.unwrap();
+        start_with_id(&mut clone, name, "b");
+        clone.gossip().join(first.address()).await.unwrap_err();
+        original.crash();
+        wait("the original is missed", || first.count(Status::Failed) == 1).await;
+        start_with_id(&mut clone, name, "b");
+        let refusal = clone.gossip().join(first.address()).await.unwrap_err().to_string();
+        assert!(refusal.ends_with("so one is a copy of the other"), "{refusal}");
+
+        clone.disk.lose("/data/serf/duplicate".as_ref());
+        start_with_id(&mut clone, name, "b");
+        clone.gossip().join(first.address()).await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_has_moved_is_no_clone_whoever_has_its_old_address() {
+    let network = MemoryNetwork::new(8);
+    let first = tagged(&network, 1, ID_TAG, "a");
+    let [mut before, mut after] = [2, 3].map(|number| Machine::new(&network, number));
+    start_with_id(&mut before, "moving", "b");
+    before.gossip().join(first.address()).await.unwrap();
+    start_with_id(&mut before, "successor", "c");
+    before.gossip().join(first.address()).await.unwrap();
+    start_with_id(&mut after, "moving", "b");
+    after.gossip().join(first.address()).await.unwrap_err();
+    wait("its old address is missed", || first.count(Status::Failed) == 1).await;
+    after.gossip().join(first.address()).await.unwrap();
+}
+
 #[tokio::test(start_paused = true)]
 async fn members_without_a_cluster_are_no_bridge_between_two() {
     let network = MemoryNetwork::new(9);

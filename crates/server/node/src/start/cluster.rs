@@ -174,7 +174,8 @@ impl Started {
             let originals = admission.original.subscribe();
             let sightings = is_server.then(|| Arc::new(Sightings::new(rules.clone(), admission.clone())));
             let rules = sightings.clone().map_or(rules, |sightings| sightings as _);
-            let gossip = Gossip::start(host, quorate_gossip::Settings { tags, ..cluster.gossip.clone() }, rules)?;
+            let settings = quorate_gossip::Settings { tags, yields_to_original: !is_server, ..cluster.gossip.clone() };
+            let gossip = Gossip::start(host, settings, rules)?;
             if is_server {
                 host.spawn(duplicate::hold_calls(originals, gossip.clone(), endpoint.clone()));
             }
