@@ -58,6 +58,15 @@ pub struct ClientGuard {
     client: Option<IpAddr>,
 }
 
+impl ClientGuard {
+    /// Whether the client has begun to use the last of so many equal shares of its limit.
+    pub fn is_in_last_share(&self, shares: usize) -> bool {
+        let max = self.clients.max.load(Ordering::Relaxed);
+        let count = self.client.and_then(|client| self.clients.counts.lock().or_abort().get(&client).copied());
+        count.is_some_and(|count| count > max - max / shares)
+    }
+}
+
 impl Drop for ClientGuard {
     fn drop(&mut self) {
         let Some(client) = self.client else { return };

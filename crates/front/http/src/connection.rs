@@ -25,10 +25,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use quorate_base::clients::ClientGuard;
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::Instant;
 
+use crate::places::Place;
 use crate::reply::Reply;
 use crate::settings::Settings;
 use crate::shared::{Shared, stopping};
@@ -37,28 +37,23 @@ use attached::{Detached, Parked};
 use wire::Wire;
 
 /// Serves a connection until it ends, then frees its places.
-pub(crate) async fn run(
-    server: Arc<Shared>,
-    arrival: Arrival,
-    peer: Peer,
-    _place: ConnectionGuard,
-    _place_of_client: ClientGuard,
-) {
+pub(crate) async fn run(server: Arc<Shared>, arrival: Arrival, peer: Peer, _counted: ConnectionGuard, place: Place) {
     // Boxed like each step, so that they take no room while another one waits.
     let Some(stream) = Box::pin(begin(&server, arrival, peer)).await else { return };
     if stream.is_http2() {
         return Box::pin(multiplexed::run(&server, stream, peer)).await;
     }
+    let place = Arc::new(place);
     let mut state = Detached::quiet(stream);
-    while let Some(next) = step(&server, state, peer).await {
+    while let Some(next) = step(&server, state, &place).await {
         state = next;
     }
 }
 
 /// Takes a connection to its next state outside hyper; `None` when it has ended.
-fn step(server: &Arc<Shared>, state: Detached, peer: Peer) -> BoxFuture<'_, Option<Detached>> {
+fn step<'a>(server: &'a Arc<Shared>, state: Detached, place: &'a Arc<Place>) -> BoxFuture<'a, Option<Detached>> {
     match state {
-        Detached::Begun(wire) => Box::pin(attached::run(server, wire, peer)),
+        Detached::Begun(wire) => Box::pin(attached::run(server, wire, place)),
         Detached::Quiet { stream, since } => Box::pin(next_request(server, stream, since)),
         Detached::Parked(parked) => Box::pin(answer_parked(server, parked)),
     }

@@ -41,6 +41,7 @@ mod networks;
 mod options;
 mod origins;
 mod path;
+mod places;
 mod prepared;
 mod query;
 mod redact;

@@ -87,10 +87,10 @@ impl Server {
         let Some(guard) = ConnectionGuard::enter(&shared) else {
             return host.spawn(refuse(arrival, REFUSAL));
         };
-        let Some(client_guard) = shared.clients.enter(peer) else {
+        let Some(place) = shared.places.enter(peer) else {
             return host.spawn(refuse(arrival, CLIENT_REFUSAL));
         };
-        host.spawn(connection::run(shared, arrival, peer, guard, client_guard));
+        host.spawn(connection::run(shared, arrival, peer, guard, place));
     }
 
     /// Applies new terms to all further requests and connections, and to the headers of pending answers. No client is

@@ -14,7 +14,7 @@ use crate::ui_files::UiFiles;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// The most concurrent connections of one client, by address; an IPv6 client is a /64. Further ones are answered
-    /// 429 and closed.
+    /// 429 and closed. Those of blocking queries and streams don't count.
     pub connections_per_client_max: usize,
     /// How long a TLS handshake may take.
     pub handshake_timeout: Duration,

@@ -26,6 +26,7 @@ use crate::large::LargeAnswers;
 use crate::local::Local;
 use crate::measure::{Gauges, REQUESTS, RouteMetrics, Timers};
 use crate::options::Options;
+use crate::places::Places;
 use crate::reply::{Refused, Reply};
 use crate::rules::Rules;
 use crate::settings::{Settings, Terms};
@@ -41,7 +42,7 @@ pub(crate) struct Shared {
     pub(crate) local: Option<Local>,
     pub(crate) settings: Settings,
     in_force: ArcSwap<InForce>,
-    pub(crate) clients: Arc<Clients>,
+    pub(crate) places: Arc<Places>,
     /// The concurrent HTTP/2 requests of each client.
     streams: Arc<Clients>,
     pub(crate) metrics: Registry,
@@ -114,7 +115,7 @@ impl Shared {
             gauges: Gauges::new(&metrics, &node),
             connections: AtomicUsize::new(0),
             connections_gauge: metrics.gauge("quorate.http.connections"),
-            clients: Arc::new(Clients::new(terms.limits.connections_per_client_max)),
+            places: Arc::new(Places::new(settings.connections_max, terms.limits.connections_per_client_max)),
             streams: Arc::new(Clients::new(settings.parked_queries_max / STREAMS_SHARE)),
             in_force: ArcSwap::from_pointee(InForce::new(terms)),
             node,
@@ -126,7 +127,7 @@ impl Shared {
 
     /// Applies new terms from now on.
     pub(crate) fn set_terms(&self, terms: Terms) {
-        self.clients.set_max(terms.limits.connections_per_client_max);
+        self.places.set_per_client_max(terms.limits.connections_per_client_max);
         self.in_force.store(Arc::new(InForce::new(terms)));
     }
 

@@ -189,3 +189,35 @@ async fn large_answers_are_complete_and_compressed_for_those_who_ask() {
     client.send("GET /v1/kv/k/00/000", &[("Accept-Encoding", "gzip")], b"").await;
     assert_eq!(client.answer(false).await.header("Content-Encoding"), None, "small answers are sent as they are");
 }
+
+#[tokio::test]
+async fn blocking_queries_leave_room_for_short_requests() {
+    let running = start(Settings { connections_max: 512, ..settings() }).await;
+    let watch = format!("GET /v1/kv/a?index={}", running.index() + 100);
+    let mut watchers = Vec::new();
+    for count in 1..=256 {
+        let mut watcher = Client::connect(running.address).await;
+        watcher.send(&watch, &[], b"").await;
+        watchers.push(watcher);
+        let parked = async {
+            while running.waiting() < count {
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::time::timeout(support::TIMEOUT, parked).await.unwrap_or_else(|_| panic!("watcher {count} is refused"));
+    }
+    let refused = Client::connect(running.address).await.ask(&watch, b"").await;
+    assert_eq!((&*refused.status, refused.header("Connection")), ("429 Too Many Requests", Some("close")));
+    assert_eq!(Client::connect(running.address).await.ask("PUT /v1/kv/b", b"1").await.status, "200 OK");
+}
+
+#[tokio::test]
+async fn idle_connections_leave_room_for_short_requests() {
+    let running = start(settings()).await;
+    let mut leaked = Vec::new();
+    for _ in 0..250 {
+        let mut client = Client::connect(running.address).await;
+        assert_eq!(client.ask("GET /v1/status/leader", b"").await.status, "200 OK");
+        leaked.push(client);
+    }
+}

@@ -234,7 +234,6 @@ pub(super) fn resolve(
     let limits = resolver.limits();
     let tombstone_ttl = resolver.duration("tombstone_ttl", Duration::from_secs(15 * 60));
     let request_limits = resolver.request_limits();
-    resolver.warn_of_watches(&definitions, &limits);
     let default_multiplier = if is_dev { 1 } else { 5 };
     let raft_multiplier = resolver.number("performance.raft_multiplier", default_multiplier, 1..=10);
     let drain = resolver.duration("performance.leave_drain_time", Terms::default().drain_timeout);
@@ -312,16 +311,6 @@ fn server_name(datacenter: &str, domain: &str) -> String {
 }
 
 impl Resolver<'_> {
-    /// Watches are clients of the agent itself, and count among its connections.
-    fn warn_of_watches(&self, definitions: &Definitions, limits: &Limits) {
-        let watches = definitions.watches.len();
-        let max = limits.connections_per_client_max;
-        if watches >= max {
-            let problem = format!("{watches} watches use up all {max} connections that this machine may have");
-            self.warn("limits.http_max_conns_per_client", problem);
-        }
-    }
-
     /// Refuses the definitions that the agent would refuse, unless a value that can't be read may have allowed them.
     fn check_definitions(&self, definitions: &Definitions, checks: &CheckSettings, purpose: Purpose) {
         let is_read = |paths: [&str; 2]| paths.into_iter().all(|path| self.is_read(path));

@@ -20,10 +20,11 @@ use super::audited;
 use super::wire::{Answer, Traffic, Waiting, Wire};
 use crate::body::Unread;
 use crate::dispatch;
-use crate::reply::{Body, CutShort, Outcome};
+use crate::places::Place;
+use crate::reply::{Body, CutShort, Outcome, Refused};
 use crate::settings::Settings;
 use crate::shared::{Shared, stopping};
-use crate::stream::{Peer, Stream};
+use crate::stream::Stream;
 
 /// A connection outside hyper.
 pub(super) enum Detached {
@@ -64,18 +65,19 @@ const LOOK: Duration = Duration::from_millis(100);
 pub(super) const LOOKS_IN_TIMEOUT: u32 = 4;
 
 /// Serves requests until the connection ends, a request is parked, or none has come for a while.
-pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<Detached> {
+pub(super) async fn run(server: &Arc<Shared>, wire: Wire, place: &Arc<Place>) -> Option<Detached> {
     let is_plain = wire.is_plain();
     let traffic = wire.traffic();
     let port = audited::client_port(server, wire.stream());
     let service = {
         let server = server.clone();
         let traffic = traffic.clone();
+        let place = place.clone();
         service_fn(move |request| {
             let can_leave = is_plain && can_leave(&request);
             // Before hyper reads again: what is read depends on it.
             traffic.begin(can_leave);
-            serve(server.clone(), traffic.clone(), peer, port, can_leave, request)
+            serve(server.clone(), traffic.clone(), place.clone(), port, can_leave, request)
         })
     };
     let mut builder = http1::Builder::new();
@@ -102,7 +104,7 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
                 Pin::new(&mut *connection).graceful_shutdown();
             }
             () = tokio::time::sleep(look) => {
-                if timers.is_over(&traffic, &server.settings) {
+                if timers.is_over(&traffic, &server.settings) || timers.has_slow_head() && !place.move_back() {
                     return None;
                 }
                 // It was already quiet at the last check.
@@ -145,18 +147,27 @@ where
 async fn serve(
     server: Arc<Shared>,
     traffic: Arc<Traffic>,
-    peer: Peer,
+    place: Arc<Place>,
     port: u16,
     can_leave: bool,
     request: Request<Incoming>,
 ) -> Result<Response<Sent>, Infallible> {
     let (request, mut unread) = Unread::of(request);
+    let peer = place.peer;
     let mut goes_on = true;
     let outcome = match &server.auditor {
         None => dispatch::answer(server.clone(), peer, request).await,
         Some(auditor) => audited::answer(&server, auditor, (peer, port), request).await,
     };
+    let waits = match &outcome {
+        Outcome::Ready(reply) => matches!(reply.body(), Body::Endless(_)),
+        Outcome::Parked(_) => true,
+    };
     let mut reply = match outcome {
+        _ if waits && !place.move_to_waiting() => {
+            goes_on = false;
+            Refused::overloaded("Too many blocking queries and streams are open; try again later.\n").into_reply()
+        }
         Outcome::Ready(reply) => reply,
         Outcome::Parked(answer) if can_leave => {
             traffic.wait_long();
@@ -170,7 +181,7 @@ async fn serve(
             answer.await
         }
     };
-    if !(unread.discard(&server.settings).await && goes_on) {
+    if !(unread.discard(&server.settings).await && goes_on) || place.is_needed() {
         reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     server.date(&mut reply);
@@ -239,6 +250,11 @@ struct Timers {
 impl Timers {
     fn new(waiting: Waiting) -> Self {
         Self { waiting, since: Instant::now(), is_fresh: true, progress: 0, behind_since: None }
+    }
+
+    /// Whether the last check found a head unfinished that had already begun at the one before.
+    fn has_slow_head(&self) -> bool {
+        self.waiting == Waiting::Head && self.since.elapsed() >= LOOK
     }
 
     /// Checks what the connection is waiting for; true if it has waited too long.

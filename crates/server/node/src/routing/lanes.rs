@@ -2,9 +2,11 @@
 //!
 //! **Invariant:** all lanes together fit into one connection, with room to spare for the few calls that take none.
 
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
 
-use quorate_protocol::{Ask, Body, Refusal, Request};
+use quorate_base::panics::OrAbort as _;
+use quorate_protocol::{Ask, Body, Caller, Refusal, Request};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
@@ -12,6 +14,9 @@ use super::LeaderWait;
 
 /// How many calls each lane has. The agent's own blocking queries need the most: those of its proxies and its views.
 const LANE_CALLS_MAX: usize = 8_192;
+/// The lane for the blocking queries of programs is this many times as wide. One token gets only the usual width, and so
+/// do all programs without a token together.
+const WATCH_LANES: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Lane {
@@ -47,31 +52,71 @@ impl Lane {
 }
 
 /// The free places in each lane.
-pub(super) struct Lanes([Arc<Semaphore>; Lane::COUNT]);
+pub(super) struct Lanes {
+    places: [Arc<Semaphore>; Lane::COUNT],
+    /// How many blocking queries the programs with each token have.
+    watches: Arc<Mutex<HashMap<Caller, usize>>>,
+}
+
+/// A place in a lane, until this is dropped.
+pub(super) struct Place {
+    _permit: OwnedSemaphorePermit,
+    _watch: Option<Watch>,
+}
+
+/// Counts a blocking query for its token.
+struct Watch {
+    watches: Arc<Mutex<HashMap<Caller, usize>>>,
+    caller: Caller,
+}
+
+impl Drop for Watch {
+    fn drop(&mut self) {
+        let mut watches = self.watches.lock().or_abort();
+        match watches.get_mut(&self.caller) {
+            Some(count @ 2..) => *count -= 1,
+            _ => drop(watches.remove(&self.caller)),
+        }
+    }
+}
 
 impl Lanes {
     pub(super) fn new() -> Self {
-        Self(std::array::from_fn(|_| Arc::new(Semaphore::new(LANE_CALLS_MAX))))
+        let width = |lane| if lane == Lane::Watches as usize { WATCH_LANES } else { 1 };
+        let places = std::array::from_fn(|lane| Arc::new(Semaphore::new(width(lane) * LANE_CALLS_MAX)));
+        Self { places, watches: Arc::default() }
+    }
+
+    fn count_watch(&self, caller: &Caller) -> Result<Watch, Refusal> {
+        let mut watches = self.watches.lock().or_abort();
+        let count = watches.entry(caller.clone()).or_default();
+        if *count >= LANE_CALLS_MAX {
+            return Err(full(LANE_CALLS_MAX, "different blocking queries with this token"));
+        }
+        *count += 1;
+        Ok(Watch { watches: self.watches.clone(), caller: caller.clone() })
     }
 
     /// Takes a place for a request. Blocking queries keep theirs for minutes, so only other requests wait for one.
-    pub(super) async fn enter(&self, request: &Request, wait: LeaderWait) -> Result<OwnedSemaphorePermit, Refusal> {
+    pub(super) async fn enter(&self, request: &Request, wait: LeaderWait) -> Result<Place, Refusal> {
         let lane = Lane::of(request);
-        let places = &self.0[lane as usize];
-        if let Ok(place) = places.clone().try_acquire_owned() {
-            return Ok(place);
-        }
-        let full = |what| {
-            Refusal::LinkBusy(format!(
-                "{LANE_CALLS_MAX} {what} are in progress at the servers, which is an agent's limit"
-            ))
+        let _watch = (lane == Lane::Watches).then(|| self.count_watch(&request.caller)).transpose()?;
+        let places = &self.places[lane as usize];
+        let _permit = match (places.clone().try_acquire_owned(), lane) {
+            (Ok(permit), _) => permit,
+            (Err(_), Lane::Watches) => return Err(full(WATCH_LANES * LANE_CALLS_MAX, "different blocking queries")),
+            (Err(_), Lane::OwnWatches) => return Err(full(LANE_CALLS_MAX, "different blocking queries")),
+            (Err(_), _) => {
+                let permit = timeout(wait.0, places.clone().acquire_owned()).await;
+                permit.ok().and_then(Result::ok).ok_or_else(|| full(LANE_CALLS_MAX, "requests of this kind"))?
+            }
         };
-        if matches!(lane, Lane::Watches | Lane::OwnWatches) {
-            return Err(full("different blocking queries"));
-        }
-        let place = timeout(wait.0, places.clone().acquire_owned()).await;
-        place.ok().and_then(Result::ok).ok_or_else(|| full("requests of this kind"))
+        Ok(Place { _permit, _watch })
     }
+}
+
+fn full(limit: usize, what: &str) -> Refusal {
+    Refusal::LinkBusy(format!("{limit} {what} are in progress at the servers, which is an agent's limit"))
 }
 
 #[cfg(test)]
@@ -79,6 +124,7 @@ mod tests {
     use std::time::Duration;
 
     use futures_util::FutureExt as _;
+    use quorate_protocol::{Consistency, Query, Wait};
     use quorate_state::SessionId;
 
     use super::*;
@@ -86,7 +132,8 @@ mod tests {
     #[test]
     fn all_lanes_fit_into_one_connection() {
         assert!(
-            (Lane::COUNT + 1) * LANE_CALLS_MAX <= quorate_peer::Limits::default().calls_per_connection_max as usize
+            (Lane::COUNT + WATCH_LANES) * LANE_CALLS_MAX
+                <= quorate_peer::Limits::default().calls_per_connection_max as usize
         );
     }
 
@@ -105,5 +152,20 @@ mod tests {
         assert!(matches!(lanes.enter(&flood, wait).await, Err(Refusal::LinkBusy(_))));
         let (entered, ()) = tokio::join!(biased; lanes.enter(&flood, wait), async { drop(places.pop()) });
         assert!(entered.is_ok());
+    }
+
+    #[tokio::test]
+    async fn watches_without_a_token_leave_room_for_those_with_one() {
+        let lanes = Lanes::new();
+        let wait = Some(Wait { seen: 1, at_most: Duration::from_secs(1) });
+        let watch = |caller| {
+            let ask = Ask { query: Query::Sessions, consistency: Consistency::Default, wait, near: None };
+            let request = Request { client: Some([10, 0, 0, 1].into()), ..Request::by(caller, Body::Ask(ask)) };
+            lanes.enter(&request, LeaderWait(Duration::ZERO)).now_or_never()?.ok()
+        };
+        let flood = Vec::from_iter(std::iter::from_fn(|| watch(Caller::anonymous())));
+        assert!(watch(Caller::with_token("valid")).is_some());
+        drop(flood);
+        assert!(lanes.watches.lock().unwrap().is_empty());
     }
 }
