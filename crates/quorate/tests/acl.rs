@@ -114,7 +114,7 @@ fn a_client_agent_with_laxer_acls_opens_nothing() {
 }
 
 #[test]
-fn an_instance_fails_even_if_its_token_was_deleted() {
+fn an_instance_fails_and_recovers_even_if_its_token_was_deleted() {
     let agent = Agent::start_in_memory(&[&configuration(""), "-node=host"]);
     let of_node = token(&agent, "node", r#"node "host" { policy = "write" } service_prefix "" { policy = "read" }"#);
     manage(&agent, "PUT", "/v1/agent/token/agent", json!({ "Token": of_node }));
@@ -130,8 +130,10 @@ fn an_instance_fails_even_if_its_token_was_deleted() {
     wait_until("the catalog has the warning", || status() == "warning");
     manage(&agent, "PUT", "/v1/agent/check/fail/ttl", Value::Null);
     wait_until("the catalog has the failure", || status() == "critical");
-    // The node's token can't bring it back, or give it a further check.
-    for (id, status) in [("ttl", "passing"), ("ttl", "warning"), ("new", "critical")] {
+    manage(&agent, "PUT", "/v1/agent/check/pass/ttl", Value::Null);
+    wait_until("the catalog has the recovery", || status() == "passing");
+    // The node's token can't give it a further check.
+    for (id, status) in [("new", "passing"), ("new", "critical")] {
         let check = json!({ "CheckID": id, "Name": id, "ServiceID": "web", "Status": status });
         let body = json!({ "Node": "host", "SkipNodeUpdate": true, "Check": check });
         assert_eq!(ask(&agent, &of_node, "PUT", "/v1/catalog/register", &body.to_string()).0, 403, "{id} {status}");

@@ -12,7 +12,7 @@ use quorate_node::{AgentToken, Handle, OwnershipError};
 use quorate_protocol::{
     Answered, Ask, Caller, Consistency, Denial, NodeEntries, Permissions, ProposeError, Query, Refusal, Wait, calls,
 };
-use quorate_state::{Check, CheckStatus, Index, MEMBERSHIP_CHECK, Node, Operation, Response, Secret};
+use quorate_state::{CheckStatus, Index, MEMBERSHIP_CHECK, Node, Operation, Response, Secret};
 use tokio::sync::watch;
 
 use crate::definition::{Alias, Source};
@@ -169,22 +169,28 @@ impl Catalog for NodeCatalog {
             Step::Deregister(what) => Operation::Deregister(what.clone()),
         };
         let catalog = self.clone();
-        let agent = self.0.acl().agent_caller();
         let caller = match writer {
-            Writer::Agent => agent.clone(),
+            Writer::Agent => self.0.acl().agent_caller(),
             Writer::Owner(token, source) => self.owner(token, *source),
             Writer::FormerOwner(token) => self.caller(token, AgentToken::Agent),
         };
         let is_removal = matches!(writer, Writer::FormerOwner(_));
-        let second_try = ((is_removal || reports_failure(step)) && caller != agent).then(|| operation.clone());
+        let mut stand_ins =
+            if is_removal || reports_status(step) { self.0.acl().tokens().of_node() } else { Vec::new() };
+        stand_ins.retain(|stand_in| *stand_in != caller);
+        let again = (!stand_ins.is_empty()).then(|| operation.clone());
         Box::pin(async move {
             let outcome = catalog.propose(caller, operation).await;
-            let (Outcome::Denied(_), Some(operation)) = (&outcome, second_try) else { return outcome };
-            match catalog.propose(agent, operation).await {
-                // The operator needs to know what the owner's token lacks.
-                Outcome::Denied(_) | Outcome::Refused(_) if !is_removal => outcome,
-                second => second,
+            let (Outcome::Denied(_), Some(operation)) = (&outcome, again) else { return outcome };
+            for stand_in in stand_ins {
+                match catalog.propose(stand_in, operation.clone()).await {
+                    Outcome::Denied(_) => {}
+                    Outcome::Refused(_) if !is_removal => break,
+                    later => return later,
+                }
             }
+            // The operator needs to know what the owner's token lacks.
+            outcome
         })
     }
 
@@ -263,8 +269,9 @@ impl Catalog for NodeCatalog {
     }
 }
 
-/// Whether a write only says that instances are not well. That must not depend on their tokens, which may be gone.
-fn reports_failure(step: &Step) -> bool {
-    let is_failure = |check: &Check| check.status != CheckStatus::Passing && !check.service_id.is_empty();
-    matches!(step, Step::Register(it) if it.service.is_none() && it.checks.iter().all(is_failure))
+/// Whether a write only reports on the checks of services. That must not depend on the tokens of their owners, which may be gone.
+fn reports_status(step: &Step) -> bool {
+    let Step::Register(registration) = step else { return false };
+    let checks = &registration.checks;
+    registration.service.is_none() && !checks.is_empty() && checks.iter().all(|check| !check.service_id.is_empty())
 }

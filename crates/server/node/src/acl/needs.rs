@@ -13,9 +13,8 @@ use quorate_protocol::{
     Access, AclQuery, ConfigQuery, DefaultPolicy, Need, Permissions, Pull, Query, Refusal, Resource, SummaryQuery,
 };
 use quorate_state::{
-    ANONYMOUS_TOKEN, CatalogVerb, Check, CheckStatus, Deregistration, Feed, Key, KeyOperation, KeyVerb, MESH_GATEWAY,
-    Node, Operation, PreparedQuery, Registration, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
-    Witness,
+    ANONYMOUS_TOKEN, CatalogVerb, Check, Deregistration, Feed, Key, KeyOperation, KeyVerb, MESH_GATEWAY, Node,
+    Operation, PreparedQuery, Registration, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation, Witness,
 };
 use uuid::Uuid;
 
@@ -421,22 +420,18 @@ impl<'a> Needs<'a> {
             } else if let Some(owner) = self.state.service_on(&node.name, &check.service_id).filter(|_| !is_with_it) {
                 let by_owner = self.permissions.require(Resource::Service, Write, &owner.name);
                 by_owner
-                    .or_else(|refusal| if self.node_may_fail(&node.name, check) { Ok(()) } else { Err(refusal) })?;
+                    .or_else(|refusal| if self.node_may_report(&node.name, check) { Ok(()) } else { Err(refusal) })?;
             }
             self.replaced_check(&node.name, check)?;
         }
         Ok(())
     }
 
-    /// `node:write` allows removing the node's instances, so it also allows reporting that a check has got worse.
-    fn node_may_fail(&self, node: &str, check: &Check) -> bool {
+    /// `node:write` allows reporting the status of a check that the service's owner has registered there. Otherwise DNS
+    /// would stop following it when the owner's token expires.
+    fn node_may_report(&self, node: &str, check: &Check) -> bool {
         let old = self.state.check(node, &check.id).filter(|old| old.service_id == check.service_id);
-        let is_no_better = |old: CheckStatus| match check.status {
-            CheckStatus::Critical => true,
-            CheckStatus::Warning => old != CheckStatus::Critical,
-            _ => false,
-        };
-        old.is_some_and(|old| is_no_better(old.status)) && self.node(node).is_ok()
+        old.is_some() && self.node(node).is_ok()
     }
 
     fn deregister(&self, Deregistration { node, service_id, check_id }: &Deregistration) -> Decision {

@@ -63,6 +63,15 @@ impl AgentTokens {
         self.get(purpose).or_else(issued).or_else(|| self.get(AgentToken::Default))
     }
 
+    /// The tokens that may speak for the agent's node, in the order in which to try them.
+    pub fn of_node(&self) -> Vec<Caller> {
+        let own = self.for_use(AgentToken::Agent);
+        let issued = Caller::clone(&self.issued.load()).or_else(|| own.clone());
+        let mut callers = vec![own, issued];
+        callers.dedup();
+        callers
+    }
+
     /// The token for replication. The default one never stands in for it.
     pub(crate) fn replication(&self) -> Caller {
         self.get(AgentToken::Replication).or_else(|| Caller::clone(&self.issued_for_replication.load()))
