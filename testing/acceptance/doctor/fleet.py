@@ -13,6 +13,7 @@ from machines import POLL_SECONDS, SECONDS_MAX, TOKEN, Machine, Site
 
 DNS_PORT = 8600
 SERVER_PORT = 8300
+HUNG_SYNC_MS = 20_000
 READS_ALL = 'service_prefix "" { policy = "read" } node_prefix "" { policy = "read" }'
 ROUNDS = 40 if os.environ.get("LONG") else 3
 
@@ -239,6 +240,26 @@ def agents_that_cannot_sync_are_named(site: Site) -> None:
         examiner.expect("agent-unreachable", "agent-cut-off", "single-server", saying=("with c3.", "from c2 don't reach"))
 
 
+def names_that_fail_in_dns_and_a_hung_disk_are_reported(site: Site) -> None:
+    fleet = Fleet(site)
+    examiner, client, _ = fleet.clients
+    fleet.serve()
+    token = fleet.new_token(READS_ALL)
+    query = {"Name": "pool", "Token": token["SecretID"], "Service": {"Service": "web"}}
+    query = fleet.call(fleet.server, "POST", "query", query)
+    examiner.expect("single-server")
+    fleet.delete(token)
+    fleet.call(client, "PUT", "agent/service/register", {"Name": "api.v2"})
+    examiner.expect("query-token-refused", "name-not-in-dns", "single-server", saying=("services of c2,",))
+    fleet.call(fleet.server, "DELETE", f"query/{query['ID']}")
+    client.delay_syncs(HUNG_SYNC_MS)
+    with contextlib.suppress(TimeoutError):
+        client.request("PUT", f"/v1/agent/service/deregister/api.v2?token={TOKEN}", timeout=1)
+    examiner.expect("agent-stalled", "single-server", saying=("The disk of c2 hangs",))
+    client.delay_syncs(0)
+    examiner.expect("single-server")
+
+
 def settings_and_certificate_files_of_other_agents_are_examined(site: Site) -> None:
     server = site.server("s1", 1)
     certificate = site.lab.issue(site.directory, days=365)
@@ -265,5 +286,6 @@ STORIES = [
     the_doctor_is_not_silent_while_a_client_gets_a_wrong_answer,
     tokens_for_dns_are_judged_by_what_they_hide,
     agents_that_cannot_sync_are_named,
+    names_that_fail_in_dns_and_a_hung_disk_are_reported,
     settings_and_certificate_files_of_other_agents_are_examined,
 ]

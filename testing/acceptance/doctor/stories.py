@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import time
 
+import copies
 import fleet
 from commands import the_commands_in_remedies_work_as_typed
 from invalid import restored_acl_entries_that_cannot_work_are_named
@@ -471,6 +472,7 @@ def a_datacenter_of_the_previous_release_is_examined(site: Site) -> None:
 
 ALL = [
     *fleet.STORIES,
+    *copies.STORIES,
     only_saved_snapshots_count_and_wrong_clocks_are_named,
     callers_need_permission_and_share_an_examination,
     dead_and_frozen_servers_are_reported_without_a_leader,

@@ -225,6 +225,16 @@ impl<A: Application> Consensus<A> {
         self.0.witnesses.went_back()
     }
 
+    /// Whether this server has committed entries that the cluster lacks. It keeps them, and follows no leader.
+    pub fn has_diverged(&self) -> bool {
+        self.0.has_diverged()
+    }
+
+    /// The largest state with which this server keeps taking writes, if its directory may take so many bytes.
+    pub fn state_bytes_max(&self, directory_bytes: u64) -> u64 {
+        crate::log::snapshot_bytes_max(directory_bytes, self.0.config.segment_bytes)
+    }
+
     /// The median time of the log's recent syncs; `None` if there were too few.
     pub fn sync_time(&self) -> Option<Duration> {
         self.0.recent_syncs.median()

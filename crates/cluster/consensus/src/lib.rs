@@ -5,6 +5,7 @@ mod application;
 mod candidates;
 mod codec;
 mod config;
+mod divergence;
 mod epoch;
 mod error;
 #[cfg(test)]

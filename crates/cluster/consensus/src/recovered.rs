@@ -3,11 +3,10 @@
 //!
 //! A majority of the new voters need not have all of those. So the first election waits for every voter, and only the
 //! one with the best log runs. If one stays away, the others go on without it. Should it then turn up with committed
-//! entries that the cluster lacks, it refuses to follow: its state has applied them, and would differ for good.
+//! entries that the cluster lacks, it [refuses to follow](crate::divergence).
 
 use std::collections::BTreeSet;
 use std::sync::Weak;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -16,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::epoch;
 use crate::error::RpcError;
 use crate::handle::Server;
-use crate::protocol::{LogId, NodeId, Rpc, RpcReply, Vote, VoteRequest};
+use crate::protocol::{NodeId, Rpc, RpcReply, Vote, VoteRequest};
 use crate::raft::chores::Stop;
 
 /// How long a majority waits for the other voters. Consul takes about as long for its first election.
@@ -80,31 +79,6 @@ impl Server {
             return Ok(());
         }
         let reason = format!("the candidate was recovered without the committed entries up to {}", committed.index);
-        Err(RpcError::Stopped { reason })
-    }
-
-    /// Refuses a leader whose log lacks an entry that is committed here. `entries` are ids from that leader's log.
-    ///
-    /// For the rest of its term even its heartbeats are refused, so neither side takes this server for a follower.
-    pub(crate) fn check_history(&self, leader: Vote, entries: impl IntoIterator<Item = LogId>) -> Result<(), RpcError> {
-        let summary = self.log.summary();
-        let Some(committed) = summary.committed.max(summary.purged) else { return Ok(()) };
-        // Without a recovery in between, Raft rules it out.
-        if epoch::of(leader.term) <= epoch::of(committed.term) {
-            return Ok(());
-        }
-        let is_known = self.diverged_term.load(Ordering::Relaxed) == leader.term;
-        if !is_known && !entries.into_iter().any(|entry| epoch::conflict(entry, committed)) {
-            return Ok(());
-        }
-        let reason = format!(
-            "this server has committed entries (up to {}) that the recovered cluster lacks, because it missed the first \
-             election; it can't follow that cluster. Stop it, move its data directory aside, and start it as a new server",
-            committed.index
-        );
-        if self.diverged_term.swap(leader.term, Ordering::Relaxed) != leader.term {
-            tracing::error!("{reason}");
-        }
         Err(RpcError::Stopped { reason })
     }
 }

@@ -14,6 +14,7 @@ use crate::admission::{Gate, Transfer};
 use crate::application::{Application, RestoreError};
 use crate::candidates::Candidates;
 use crate::config::Config;
+use crate::divergence::record_commits;
 use crate::error::{LogError, StartError};
 use crate::generations::keep_in_touch;
 use crate::handle::{Consensus, Server};
@@ -177,6 +178,7 @@ fn watch_cluster(server: &Arc<Server>) {
     server.host.spawn(replace_lost_leaders(Arc::downgrade(server), server.stop.subscribe()));
     server.host.spawn(hold_first_election(Arc::downgrade(server), server.stop.subscribe()));
     server.host.spawn(keep_in_touch(Arc::downgrade(server), server.stop.subscribe()));
+    server.host.spawn(record_commits(Arc::downgrade(server), server.stop.subscribe()));
     server.host.spawn(pulse::listen(Arc::downgrade(server), heartbeat, server.stop.subscribe()));
     server.host.spawn(watchdog::watch(Arc::downgrade(server), heartbeat, server.stop.subscribe()));
 }

@@ -97,6 +97,49 @@ async fn a_copy_from_half_a_minute_before_the_witness_crashed_loses_no_write() {
     keeps_the_write(cluster, [a, b, c], copy).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn copied_files_need_no_witness() {
+    let (mut cluster, [a, b, c]) = three().await;
+    cluster.kill(c).await;
+    let copy = cluster.disks[b].copy_files();
+    keeps_the_write(cluster, [a, b, c], copy).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_moves_to_a_new_disk_votes_again() {
+    let (mut cluster, [a, b, _]) = three().await;
+    cluster.stop(b).await;
+    cluster.disks[b] = cluster.disks[b].copy_files();
+    cluster.restart(b).await;
+    until_all_vote(&cluster).await;
+    cluster.kill(a).await;
+    cluster.stop(b).await;
+    cluster.restart(b).await;
+    cluster.write("with its vote").await;
+}
+
+/// For the two that are there, the snapshot of the volume looks like a crash.
+#[tokio::test(start_paused = true)]
+async fn a_write_that_the_others_have_lost_stays_on_the_server_that_returns() {
+    for first_down in [0, 2] {
+        let (mut cluster, mut positions) = three().await;
+        positions.swap(first_down, 2);
+        let [a, b, c] = positions;
+        cluster.kill(c).await;
+        let copy = cluster.disks[b].copy();
+        let index = cluster.write("acknowledged").await;
+        sleep(A_MOMENT).await;
+        cluster.kill(a).await;
+        go_back(&mut cluster, b, &copy).await;
+        cluster.restart(c).await;
+        cluster.write("instead").await;
+        cluster.restart(a).await;
+        sleep(A_WHILE).await;
+        assert!(cluster.server(a).has_diverged(), "{first_down} was down");
+        assert_eq!(cluster.ledger(a)[&index], "acknowledged");
+    }
+}
+
 /// Its log is better than the witness's, so it is the one that would win.
 #[tokio::test(start_paused = true)]
 async fn a_copy_does_not_lead() {

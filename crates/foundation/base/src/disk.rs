@@ -8,9 +8,11 @@
 //! - after a failed `sync` nobody can know what became of the unsynced bytes: the caller must stop, never retry.
 
 use std::io;
+use std::num::NonZeroU64;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::UNIX_EPOCH;
 
 /// How to open a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,6 +74,11 @@ pub trait File: Send + Sync {
     fn length(&self) -> io::Result<u64>;
     /// Makes all bytes written so far, and the length, durable.
     fn sync(&self) -> io::Result<()>;
+    /// When the file was created, in nanoseconds since the Unix epoch, if the file system records that. A rename keeps
+    /// it. A copy has its own, unless it is part of a copy of the whole volume.
+    fn birth_ns(&self) -> io::Result<Option<NonZeroU64>> {
+        Ok(None)
+    }
 }
 
 impl dyn File {
@@ -256,6 +263,11 @@ impl File for RealFile {
 
     fn sync(&self) -> io::Result<()> {
         self.0.sync_data()
+    }
+
+    fn birth_ns(&self) -> io::Result<Option<NonZeroU64>> {
+        let birth = self.0.metadata()?.created().ok().and_then(|birth| birth.duration_since(UNIX_EPOCH).ok());
+        Ok(birth.and_then(|birth| NonZeroU64::new(birth.as_nanos() as u64)))
     }
 }
 

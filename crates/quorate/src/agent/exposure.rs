@@ -39,6 +39,7 @@ pub(super) async fn sync_problem(agent: Agent) -> Option<SyncProblem> {
         Some(Rejection::Denied) => Some(SyncProblem::Denied),
         Some(Rejection::Refused) => Some(SyncProblem::Refused),
         None if agent.look(Machine::has_unrestored_checks) => Some(SyncProblem::NotRestored),
+        None if agent.is_disk_stalled() => Some(SyncProblem::DiskStalled),
         None => agent.comparison_error().await.map(SyncProblem::Unreadable),
     }
 }

@@ -359,6 +359,11 @@ impl Agent {
         self.inner.may_sync.close();
     }
 
+    /// Whether a write to disk has been hanging for a while.
+    pub fn is_disk_stalled(&self) -> bool {
+        self.inner.store.as_ref().is_some_and(|store| store.is_stalled())
+    }
+
     /// Waits until every write to disk requested so far was attempted.
     pub async fn settle(&self) {
         if let Some(store) = &self.inner.store {

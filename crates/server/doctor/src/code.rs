@@ -33,6 +33,8 @@ pub enum Code {
     DifferentCluster,
     /// Two servers run with the same id.
     DuplicateServer,
+    /// A server has acknowledged writes that the cluster lacks.
+    WritesLost,
     /// No server knows a leader, or no majority can be reached.
     NoLeader,
     /// Writes stop if one more voter fails.
@@ -55,6 +57,8 @@ pub enum Code {
     ServerUnreachable,
     /// A server answers, but does not keep up with the leader.
     ServerUnhealthy,
+    /// A server runs on a copy of its data directory, and doesn't vote yet.
+    ServerWentBack,
     /// A node can't reach a port of a node that is up.
     PortBlocked,
     /// A node reaches a port, but the handshake fails.
@@ -71,6 +75,10 @@ pub enum Code {
     AgentUnreachable,
     /// An agent is alive, but its requests don't reach the leader.
     AgentCutOff,
+    /// A client agent asks to join, and is refused.
+    AgentRefused,
+    /// An agent's disk makes no progress.
+    AgentStalled,
     /// The catalog differs from what an agent has.
     CatalogDiffers,
     /// The servers refuse an agent's token for DNS.
@@ -79,6 +87,8 @@ pub enum Code {
     DnsHidesServices,
     /// An agent answers from an outdated copy of the catalog.
     DnsOutdated,
+    /// A prepared query runs with a token that no longer exists.
+    QueryTokenRefused,
     /// An Envoy or a gRPC program lacks a part of its configuration.
     XdsFailing,
     /// An agent loses some of its own tokens when it stops.
@@ -127,6 +137,8 @@ pub enum Code {
     MixedBuilds,
     /// An upgrade waits to be finalized.
     UpgradeNotFinalized,
+    /// A service has a name that DNS can't express.
+    NameNotInDns,
     /// A new server waits for its vote.
     VotePending,
     /// There is only one voter.
@@ -153,6 +165,7 @@ impl Code {
             | Self::NodeIdDeleted
             | Self::DifferentCluster
             | Self::DuplicateServer
+            | Self::WritesLost
             | Self::NoLeader
             | Self::NoFailureTolerance
             | Self::DiskFull
@@ -164,6 +177,7 @@ impl Code {
             | Self::AnyoneCanReadSecrets => Severity::Critical,
             Self::ServerUnreachable
             | Self::ServerUnhealthy
+            | Self::ServerWentBack
             | Self::PortBlocked
             | Self::HandshakeRefused
             | Self::ServersMissing
@@ -172,6 +186,9 @@ impl Code {
             | Self::SyncFailing
             | Self::AgentUnreachable
             | Self::AgentCutOff
+            | Self::AgentRefused
+            | Self::AgentStalled
+            | Self::QueryTokenRefused
             | Self::CatalogDiffers
             | Self::DnsTokenRefused
             | Self::DnsHidesServices
@@ -200,6 +217,7 @@ impl Code {
             | Self::MixedReleases => Severity::Warning,
             Self::MixedBuilds
             | Self::UpgradeNotFinalized
+            | Self::NameNotInDns
             | Self::VotePending
             | Self::SingleServer
             | Self::EvenVoters

@@ -73,23 +73,25 @@ pub struct ServerReport {
     pub replication_problem: Option<String>,
 }
 
-/// A server that gossip has met, but that can't be a member.
+/// A node that gossip has met, but that can't be a member.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Stranger {
     pub name: String,
-    /// Its server port, as `host:port`.
+    /// Its server port, or a client agent's gossip port, as `host:port`.
     pub address: String,
     /// Why it can't be a member.
     pub conflict: Conflict,
 }
 
-/// Why a server can't be a member.
+/// Why a node can't be a member.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Conflict {
     /// It belongs to a different cluster with the same datacenter name.
     DifferentCluster,
     /// It has the id of the server whose port is at this address.
     SameId(String),
+    /// It is a client agent whose joins are refused.
+    Refused,
 }
 
 /// Why an agent's entries in the catalog are not current. It names no service, because that needs a permission.
@@ -103,6 +105,8 @@ pub enum SyncProblem {
     Refused,
     /// A check that was registered before the agent started is no longer accepted.
     NotRestored,
+    /// Its disk makes no progress, so registrations wait.
+    DiskStalled,
 }
 
 /// Whether a server does its part.
@@ -123,6 +127,10 @@ pub enum Condition {
     Stalled(String),
     /// It takes no part in consensus any more.
     Stopped,
+    /// It runs on a copy of its data directory, and doesn't vote yet.
+    WentBack,
+    /// It has committed entries that the cluster lacks.
+    Diverged,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -57,6 +57,10 @@ pub enum Symptom {
     Consul,
     /// The survey has no room for what it said.
     LeftOut,
+    /// One of its services has a name that is no DNS label.
+    NameNotInDns,
+    /// On the leader: a prepared query runs with a token that the servers refuse.
+    QueryTokenRefused,
 }
 
 /// An agent in a survey.

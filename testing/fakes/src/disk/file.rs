@@ -1,6 +1,7 @@
 //! A file on the disk, and an open handle to one.
 
 use std::io;
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -123,6 +124,10 @@ impl File for OpenFile {
     fn length(&self) -> io::Result<u64> {
         let _tree = self.begin(Operation::Length)?;
         Ok(self.file.length())
+    }
+
+    fn birth_ns(&self) -> io::Result<Option<NonZeroU64>> {
+        Ok(Some(self.disk.tree().birth_ns))
     }
 
     fn sync(&self) -> io::Result<()> {

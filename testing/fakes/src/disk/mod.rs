@@ -14,6 +14,7 @@ mod file;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -43,6 +44,8 @@ struct Tree {
     locked: BTreeSet<PathBuf>,
     /// How often the host crashed. Files opened and locks taken in an earlier life are dead.
     life: u64,
+    /// What each file gives as its birth time.
+    birth_ns: NonZeroU64,
     /// Only on a disk that can crash.
     durable: Option<DurableNames>,
     random: SplitMix64,
@@ -98,6 +101,7 @@ impl FaultyDisk {
             space: Space::new(capacity_bytes),
             locked: BTreeSet::new(),
             life: 0,
+            birth_ns: NonZeroU64::MIN,
             durable,
             random: SplitMix64::new(seed),
             power_left: None,
@@ -212,12 +216,20 @@ impl FaultyDisk {
 
 /// For tests that look at the disk's content, or change it unnoticed.
 impl FaultyDisk {
-    /// A simulated disk with the same content, all of it durable.
+    /// A simulated disk with the same content, all of it durable, like the snapshot of a volume.
     pub fn copy(&self) -> Self {
         let copy = Self::simulated(0);
+        copy.tree().birth_ns = self.tree().birth_ns;
         for (path, file) in &self.tree().files {
             copy.tree().put(path.clone(), file.content());
         }
+        copy
+    }
+
+    /// Like [`Self::copy`], but file by file, so that each has a new birth time.
+    pub fn copy_files(&self) -> Self {
+        let copy = self.copy();
+        copy.tree().birth_ns = self.tree().birth_ns.saturating_add(1);
         copy
     }
 

@@ -52,7 +52,7 @@ pub(crate) use crate::log::recover::inspect;
 use crate::log::segment::Segment;
 pub(crate) use crate::log::space::{Reservation, Room, Space};
 pub(crate) use crate::log::writer::Completion;
-use crate::log::writer::{Change, Job, VACATED_TO_BYTES, Writer};
+use crate::log::writer::{Change, Job, Writer};
 use crate::metrics::LogMetrics;
 use crate::protocol::{Entry, LogId, Vote};
 use crate::stall::Sample;
@@ -135,6 +135,11 @@ fn headroom_bytes(segment_bytes: u64) -> u64 {
 /// it fits, with the headroom.
 fn smallest_bytes(segment_bytes: u64) -> u64 {
     segment_bytes / 4
+}
+
+/// The largest snapshot with which a directory of this size still has room for a log file: see `check_spare`.
+pub(crate) fn snapshot_bytes_max(directory_bytes: u64, segment_bytes: u64) -> u64 {
+    directory_bytes.saturating_sub(smallest_bytes(segment_bytes)) / 9 * 4
 }
 
 /// Why the next log file can't be created, for clients and for the server's own log.
@@ -230,9 +235,14 @@ impl Log {
         self.shared.submit(Job::Vote(vote, done));
     }
 
-    /// Records what is committed. This becomes durable with the next entries; losing it only slows down the next start.
+    /// Records what is committed. This becomes durable with the next batch.
     pub(crate) fn save_committed(&self, committed: Option<LogId>) {
         self.shared.state().summary.committed = committed;
+    }
+
+    /// Makes durable what is committed, if no batch has done that yet.
+    pub(crate) fn sync_committed(&self) {
+        self.shared.submit(Job::Commit);
     }
 
     /// Voids the entries after `after`, or all of them if it is `None`. `done` is called when that is durable.
@@ -508,7 +518,7 @@ impl Shared {
         let disk = &*self.host.disk;
         // If this file outlives a crash, it looks like an unfinished snapshot and is removed.
         let path = self.config.directory.join(format!("{:016x}.part", self.host.random.number()));
-        let reserved = disk.open(&path, OpenMode::CreateNew)?.reserve(snapshot + VACATED_TO_BYTES);
+        let reserved = disk.open(&path, OpenMode::CreateNew)?.reserve(snapshot + self.space.emergency_bytes());
         disk.remove(&path)?;
         reserved
     }

@@ -137,6 +137,11 @@ impl Space {
         self.headroom / 4
     }
 
+    /// The size of a file that has room for the commands that make the state smaller, and for no others.
+    pub(crate) fn emergency_bytes(&self) -> u64 {
+        self.headroom + self.margin()
+    }
+
     /// Tries to reserve room for `bytes` of records, if `margin` bytes are left after that.
     pub(crate) fn reserve_leaving(self: &Arc<Self>, bytes: u64, margin: u64) -> Room {
         let bytes = bytes + BATCH_OVERHEAD_BYTES;

@@ -436,7 +436,7 @@ fn a_small_next_file_left_by_a_dead_process_is_used_up() {
     let expected = Model::of(&log);
     close(log);
     // The small file that the writer creates on a full disk.
-    let header = segment::Header { sequence: 1, capacity: VACATED_TO_BYTES, salt: 5 };
+    let header = segment::Header { sequence: 1, capacity: writer::VACATED_TO_BYTES, salt: 5 };
     let directory = &config(0).directory;
     let small = Segment::prepare(&*disk.host().disk, directory, header, false).unwrap();
     small.rename_into_place(&*disk.host().disk, directory).unwrap();

@@ -44,6 +44,8 @@ pub(crate) enum Job {
     /// The disk is full and no entry in the current file is needed. Continue in a small file, so that this one can be
     /// removed.
     Vacate,
+    /// Nothing but the record of what is committed, which ends each batch.
+    Commit,
     /// This process stops using the log.
     Close(Completion),
 }
@@ -67,7 +69,7 @@ impl Job {
     pub(crate) fn entries(&self) -> usize {
         match self {
             Self::Append { entries, .. } => entries.len(),
-            Self::Vote(..) | Self::Truncate(..) | Self::Purge(_) | Self::Vacate | Self::Close(_) => 0,
+            Self::Vote(..) | Self::Truncate(..) | Self::Purge(_) | Self::Vacate | Self::Commit | Self::Close(_) => 0,
         }
     }
 
@@ -77,7 +79,7 @@ impl Job {
             Self::Append { entries, .. } => entries.iter().map(record::entry_bytes).sum(),
             Self::Vote(..) => record::padded(16),
             Self::Truncate(..) | Self::Purge(_) | Self::Close(_) => record::padded(0),
-            Self::Vacate => 0,
+            Self::Vacate | Self::Commit => 0,
         }
     }
 }
@@ -134,8 +136,8 @@ pub(crate) struct Writer {
 /// A buffer larger than this is returned to the allocator.
 const BUFFER_KEPT_BYTES: usize = 1 << 20;
 
-/// The size of the file that replaces a vacated one. It holds the first records and a few votes.
-pub(crate) const VACATED_TO_BYTES: u64 = 4096;
+/// The size of the file that replaces a vacated one if nothing else fits. It holds the first records and a few votes.
+pub(super) const VACATED_TO_BYTES: u64 = 4096;
 
 /// Where a recovered log continues.
 pub(crate) struct Resume {
@@ -244,6 +246,7 @@ impl Writer {
                 self.changes.push(Change::DropTo(id.index));
             }
             Job::Vacate => self.vacate()?,
+            Job::Commit => {}
             Job::Close(_) => self.put(&Record::Closed)?,
         }
         Ok(())
@@ -318,17 +321,27 @@ impl Writer {
         }
     }
 
-    /// Moves on to the smallest possible file, if that allows the current one to be removed. If there is no room even
+    /// Moves on to a very small file, if that allows the current one to be removed. If there is no room even
     /// for that, nothing changes.
     fn vacate(&mut self) -> io::Result<()> {
-        if self.purged < self.last || self.active.capacity <= VACATED_TO_BYTES {
+        let wanted = self.space.emergency_bytes();
+        let is_vacated = self.active.capacity == wanted && self.position() <= HEADER_BYTES + self.space.margin() / 2;
+        if self.purged < self.last || is_vacated {
             return Ok(());
         }
         self.flush()?;
+        let prepare = |sequence, capacity| {
+            let header = segment::Header { sequence, capacity, salt: self.host.random.number() };
+            Segment::prepare(&*self.host.disk, &self.directory, header, false)
+        };
         let make = |sequence| {
-            let header = segment::Header { sequence, capacity: VACATED_TO_BYTES, salt: self.host.random.number() };
-            Segment::prepare(&*self.host.disk, &self.directory, header, false)?
-                .rename_into_place(&*self.host.disk, &self.directory)
+            let prepared = match prepare(sequence, wanted) {
+                Err(error) if is_shortage(&error) && self.active.capacity > wanted => {
+                    prepare(sequence, VACATED_TO_BYTES)
+                }
+                prepared => prepared,
+            };
+            prepared?.rename_into_place(&*self.host.disk, &self.directory)
         };
         match self.space.make_next(make) {
             Ok(None) => Ok(()),

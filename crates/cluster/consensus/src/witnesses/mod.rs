@@ -1,9 +1,10 @@
 //! Notices that this server runs on an older copy of its directory, and keeps its vote from doing harm.
-//! docs/internals/consensus.md has the argument and its limits.
+//! docs/internals/old-disks.md has the argument and its limits.
 //!
 //! A server keeps a *generation* for each of the others: a number that it raises from time to time. The other server,
 //! its *witness*, remembers the highest that it has heard. If that is more than the directory has, the directory has
-//! gone back in time.
+//! gone back in time. A directory that was copied file by file needs no witness: it can tell that it is a copy, and counts
+//! as having gone back.
 //!
 //! **Invariant:** a generation is durable before it is sent. So no crash looks like going back.
 //!
@@ -20,6 +21,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use quorate_base::Disk;
 use quorate_base::panics::OrAbort as _;
 
+use self::file::Stored;
 use crate::error::{RpcError, StartError, TransportError};
 use crate::others::Others;
 use crate::protocol::{Generations, LogId, Member, Membership, NodeId, Position, Rpc, RpcReply, VoteRequest};
@@ -60,11 +62,17 @@ pub(crate) struct Floor {
 impl Witnesses {
     /// Reads what the last run knew. Blocking.
     pub(crate) fn open(disk: Arc<dyn Disk>, directory: &Path) -> Result<Self, StartError> {
-        let record = file::read(&*disk, directory)?;
-        if record.went_back {
+        let Stored { mut record, is_copy } = file::read(&*disk, directory)?;
+        let saved = Arc::new(tokio::sync::Mutex::new(record.clone()));
+        if is_copy {
+            record.went_back = true;
+            tracing::warn!(
+                "this server's data directory is a copy, so it may have gone back in time; \
+                 it doesn't vote until it has caught up with all other voters"
+            );
+        } else if record.went_back {
             tracing::warn!("this server went back in time before its restart; it doesn't vote until it has caught up");
         }
-        let saved = Arc::new(tokio::sync::Mutex::new(record.clone()));
         Ok(Self { disk, directory: directory.to_owned(), known: Mutex::new(Known { record, floor: None }), saved })
     }
 
@@ -97,7 +105,7 @@ impl Witnesses {
         let mut known = self.known();
         known.record.went_back = false;
         known.floor = None;
-        tracing::info!("this server has caught up after going back in time, and votes again");
+        tracing::info!("this server has caught up with all other voters, and votes again");
     }
 
     fn is_above_floor(&self, is_above: impl FnOnce(Floor) -> bool) -> bool {

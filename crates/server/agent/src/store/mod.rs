@@ -106,6 +106,11 @@ impl Store {
         queue.put(file_name(key), content)
     }
 
+    /// Whether a write has been hanging for a while.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.definitions.is_stalled() || self.states.is_stalled()
+    }
+
     /// Waits until every write requested so far was attempted.
     pub(crate) async fn settle(&self) {
         self.definitions.settle().await;

@@ -13,6 +13,7 @@ use std::time::Duration;
 use quorate_base::panics::OrAbort as _;
 use quorate_base::{Host, OpenMode};
 use tokio::sync::{Notify, oneshot, watch};
+use tokio::time::Instant;
 
 use super::UNFINISHED;
 
@@ -21,6 +22,9 @@ const BATCH_FILES_MAX: usize = 256;
 
 /// The pause before failed writes are retried.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
+
+/// A disk that takes longer for a batch has stalled. Even a slow one syncs its files sooner.
+const STALL: Duration = Duration::from_secs(5);
 
 /// What a written file survives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +75,8 @@ struct Waiting {
     failed: HashMap<String, Option<Vec<u8>>>,
     /// How many writes were ever requested.
     requested: u64,
+    /// When the batch began that is being written.
+    writing_since: Option<Instant>,
 }
 
 struct Write {
@@ -110,6 +116,10 @@ impl Queue {
         let _ = self.attempted.subscribe().wait_for(|attempted| *attempted >= requested).await;
     }
 
+    pub(super) fn is_stalled(&self) -> bool {
+        self.waiting().writing_since.is_some_and(|since| since.elapsed() > STALL)
+    }
+
     /// Does the writes, for as long as the agent runs.
     pub(super) async fn run(&self) {
         loop {
@@ -122,6 +132,7 @@ impl Queue {
                 }
                 continue;
             }
+            self.waiting().writing_since = Some(Instant::now());
             let written = self.write_batch(batch).await;
             self.conclude(written);
         }
@@ -144,6 +155,7 @@ impl Queue {
         let mut first_error = None;
         let mut failed = 0;
         let mut waiting = self.waiting();
+        waiting.writing_since = None;
         for (name, write, outcome) in written {
             let outcome = outcome.map_err(|error| SaveError::Write(Arc::new(error)));
             for waiter in write.waiters {

@@ -82,6 +82,17 @@ fn finding(symptom: &Symptom, nodes: &[&Node]) -> Finding {
             format!("DNS and stale queries on {who} return instances that differ from the catalog's."),
             "The agent's log says why it gets no changes from the servers. A restart discards its copies.",
         ),
+        Symptom::NameNotInDns => (
+            Code::NameNotInDns,
+            format!("DNS can't find some services of {who}, because their names have a dot or are over 63 bytes long."),
+            "`quorate catalog services -node=NAME` lists them. Rename those that programs look up in DNS.",
+        ),
+        Symptom::QueryTokenRefused => (
+            Code::QueryTokenRefused,
+            "A prepared query fails, because the token that it runs with no longer exists.".to_owned(),
+            "`GET /v1/query` lists the queries, and `GET /v1/query/ID/execute` answers 403 for that one. Update it with a \
+             valid `Token`, or with none.",
+        ),
         Symptom::ClockAhead => clock("ahead of"),
         Symptom::ClockBehind => clock("behind"),
         Symptom::Silent => not_examined("there was no answer in time", ASK_THERE),

@@ -57,6 +57,23 @@ fn of_condition(evidence: &Evidence, server: &Node, condition: &Condition) -> Op
             "Its log says why. If it can't read the active format, upgrade it; `quorate operator upgrade status` \
              shows the formats.",
         ),
+        Condition::WentBack => (
+            Code::ServerWentBack,
+            "runs on a copy of its data directory, which may lack acknowledged writes. It doesn't vote until it has \
+             caught up with all other voters"
+                .to_owned(),
+            "Start the other servers, or remove those that are gone for good. If too few are left for a leader, recover \
+             the cluster from the server with the newest data.",
+        ),
+        Condition::Diverged => (
+            Code::WritesLost,
+            "has acknowledged writes that the cluster lacks, so it follows no leader. The others were recovered without \
+             it, or one of them started on an older snapshot of its disk"
+                .to_owned(),
+            "Run `quorate snapshot save -stale FILE` on that server. `quorate snapshot restore FILE` on a different one \
+             shows what differs, and asks before it changes anything. Then stop that server, move its data directory \
+             aside, and start it as a new server.",
+        ),
         Condition::Stalled(why) => (
             Code::ServerStalled,
             format!("is stalled: {}", reason(why)),

@@ -1,4 +1,4 @@
-//! Servers of a different cluster, and copies of a server.
+//! Servers of a different cluster, copies of a server, and client agents that are refused.
 
 use super::grouped;
 use crate::code::Code;
@@ -29,6 +29,16 @@ fn finding(Stranger { name, address, conflict }: &Stranger, witnesses: &[&Node])
                 move their data directories aside. Start them without `bootstrap` or `bootstrap_expect`, and with the \
                 servers that you keep in `retry_join`.";
             Finding::new(Code::DifferentCluster, witnesses, message, remedy)
+        }
+        Conflict::Refused => {
+            let message = format!(
+                "The client agent at {} asks to join, and is refused, so its services are missing. It usually has the \
+                 name or the id of another agent.",
+                reason(address)
+            );
+            let remedy = "Its log says why. Give each agent a `node_name` and a data directory of its own, and leave that \
+                directory out of machine images.";
+            Finding::new(Code::AgentRefused, witnesses, message, remedy)
         }
         Conflict::SameId(member) => {
             let message = format!(

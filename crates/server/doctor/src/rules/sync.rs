@@ -48,6 +48,15 @@ fn finding(problem: &SyncProblem, nodes: &[&Node]) -> Finding {
             "the catalog refuses the writes".to_owned(),
             "The agent's log names each entry that `the catalog refused`, and says why. Correct it, or deregister it.",
         ),
+        SyncProblem::DiskStalled => {
+            let message = format!(
+                "The disk of {} hangs, so registrations there don't finish, and a restart would lose the latest ones.",
+                names(nodes)
+            );
+            let remedy = "Check the disk of its `data_dir`, for example with `dmesg` and `iostat -x`. The agent recovers by \
+                itself once the disk does.";
+            return Finding::new(Code::AgentStalled, nodes, message, remedy);
+        }
         SyncProblem::NotRestored => (
             "a check from before the last start was refused, so its service may look healthy when it is not".to_owned(),
             "The agent's log names each check that was `registered before the restart`, and says why. Define a check with \

@@ -10,6 +10,9 @@ use quorate_state::{CheckStatus, SERVER_SERVICE, State, fold};
 
 use super::digests;
 
+/// The longest label in a DNS name (RFC 1035).
+const LABEL_BYTES_MAX: usize = 63;
+
 /// The catalog at the start of a survey. What follows from it is computed once for all agents.
 pub(super) struct Baseline {
     state: Arc<State>,
@@ -71,6 +74,10 @@ impl Baseline {
                 compared.any(|copy| self.is_outdated(copy, current)).then_some(Symptom::DnsOutdated)
             }
         }));
+        let is_label = |name: &str| name.len() <= LABEL_BYTES_MAX && !name.contains('.');
+        if check_in.dns.is_some() && !current.services_on(&check_in.node).all(|service| is_label(&service.name)) {
+            symptoms.push(Symptom::NameNotInDns);
+        }
         Comparison { symptoms, catalog }
     }
 

@@ -153,7 +153,9 @@ fn condition(server: &Server, member_for: Duration) -> Condition {
     match server.readiness() {
         Ok(()) => Condition::Ready,
         Err(Unready::NoVote) => Condition::NoVote(member_for),
-        Err(Unready::Behind | Unready::WentBack) => Condition::Behind,
+        Err(Unready::Behind) => Condition::Behind,
+        Err(Unready::WentBack) => Condition::WentBack,
+        Err(Unready::Diverged) => Condition::Diverged,
         Err(Unready::OutOfTouch) if server.consensus.live_leader().1 < SILENCE_MAX => Condition::Ready,
         Err(Unready::OutOfTouch) => Condition::OutOfTouch,
         Err(Unready::DiskFull) => Condition::DiskFull,

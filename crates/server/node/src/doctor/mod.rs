@@ -9,8 +9,8 @@
 //!
 //! **Invariants**
 //! - Only the survey needs a leader, and every wait for a server has a deadline.
-//! - Only members of the gossip pool are asked, at the addresses that the pool has for them. A server that gossip has
-//!   listed as a stranger gets only a handshake.
+//! - Only members of the gossip pool are asked, at the addresses that the pool has for them. A node that gossip has
+//!   listed as a stranger gets only a handshake, or a request for its members.
 
 mod access;
 mod backups;

@@ -1,22 +1,24 @@
-//! Servers that gossip has met, but that belong to a different cluster, or have the id of a member.
+//! Servers that gossip has met, but that belong to a different cluster, or have the id of a member; and client agents
+//! that ask to join in vain.
 //!
 //! They never become members, so the pool doesn't show them. A server notes them when it exchanges members with a node
 //! that lists them, or is refused by one. What that node says may be outdated, so each is called before it is reported.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::TryFutureExt as _;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use quorate_base::panics::OrAbort as _;
 use quorate_consensus::{BoxFuture, NodeId};
 use quorate_doctor::{Conflict, Stranger};
 use quorate_gossip::pool::{Asked, Candidate};
 use quorate_gossip::swim::Refused;
-use quorate_gossip::{JoinProblem, NotAdmitted, Owner, Preview, Previewed};
+use quorate_gossip::wire::serf::Status;
+use quorate_gossip::{Gossip, JoinProblem, NotAdmitted, Owner, Preview, Previewed};
 use quorate_peer::{CallError, DialError, DialProblem};
 use quorate_protocol::tags::is_server;
 use tokio::time::{Instant, timeout};
@@ -29,6 +31,8 @@ use crate::routing::members::{Member, Presence, Server, Tags, servers};
 
 /// How long a meeting counts. Joins are retried far more often. A copy counts for as long as it answers.
 const MEETING_TTL: Duration = Duration::from_mins(5);
+/// How many applicants are remembered. One that is refused keeps asking, so it soon returns to the list.
+const APPLICANTS_MAX: usize = 64;
 
 /// The servers that other nodes have listed, members or not. It wraps the rules of the pool, and changes no decision.
 pub(crate) struct Sightings {
@@ -36,11 +40,29 @@ pub(crate) struct Sightings {
     pub(super) admission: Arc<Admission>,
     /// When each was last listed. Beyond twice [`SERVERS_MAX`], the oldest is forgotten.
     seen: Mutex<BTreeMap<(SocketAddr, NodeId), (Server, Instant)>>,
+    /// The gossip addresses of the client agents that last asked to join, oldest first.
+    applicants: Mutex<VecDeque<SocketAddr>>,
 }
 
 impl Sightings {
     pub(crate) fn new(rules: Arc<dyn Owner>, admission: Arc<Admission>) -> Self {
-        Self { rules, admission, seen: Mutex::default() }
+        Self { rules, admission, seen: Mutex::default(), applicants: Mutex::default() }
+    }
+
+    /// Notes a client agent that knows no member but itself.
+    fn note_applicant(&self, members: &[Previewed]) {
+        let [applicant] = members else { return };
+        let member = Member::previewed(applicant);
+        let is_client = member.is_agent() && !is_server(&applicant.tags);
+        let is_allowed = self.admission.check_address(applicant.address.ip()).is_ok();
+        if is_client && is_allowed && member.datacenter() == self.admission.own.datacenter {
+            let mut applicants = self.applicants.lock().or_abort();
+            applicants.retain(|address| *address != applicant.address);
+            if applicants.len() == APPLICANTS_MAX {
+                applicants.pop_front();
+            }
+            applicants.push_back(applicant.address);
+        }
     }
 
     fn note(&self, members: &[Previewed]) {
@@ -94,15 +116,37 @@ impl Doctor {
                 (Conflict::DifferentCluster, _) | (Conflict::SameId(_), Some(Ok(()))) => true,
                 // It may be the old address of a server that has moved.
                 (Conflict::SameId(_), _) if is_recent => return None,
-                (Conflict::SameId(_), _) => false,
+                (Conflict::SameId(_) | Conflict::Refused, _) => false,
             };
             if !is_there {
                 sightings.forget(&server);
             }
             is_there.then(|| Stranger { name: server.name, address: server.address.to_string(), conflict })
         });
-        join_all(confirmed).await.into_iter().flatten().collect()
+        let (servers, clients) = join(join_all(confirmed), refused_clients(sightings, gossip)).await;
+        servers.into_iter().flatten().chain(clients).collect()
     }
+}
+
+/// The applicants that still run, and are still alone.
+async fn refused_clients(sightings: &Sightings, gossip: &Gossip) -> Vec<Stranger> {
+    let outside = {
+        let mut applicants = sightings.applicants.lock().or_abort();
+        // Whatever becomes of one that got in, the survey reports it.
+        let inside = gossip.members_where(|it| it.status == Status::Alive && applicants.contains(&it.address()));
+        applicants.retain(|address| inside.iter().all(|member| member.address() != *address));
+        applicants.clone()
+    };
+    let confirmed = outside.into_iter().map(async |address| {
+        let preview = timeout(LOOKUP_TIMEOUT, gossip.preview(address)).await;
+        let is_alone = matches!(preview.as_ref().map(Result::as_deref), Ok(Ok([_])));
+        if !is_alone {
+            sightings.applicants.lock().or_abort().retain(|applicant| *applicant != address);
+        }
+        // Its name would need a permission of its own.
+        is_alone.then(|| Stranger { name: String::new(), address: address.to_string(), conflict: Conflict::Refused })
+    });
+    join_all(confirmed).await.into_iter().flatten().collect()
 }
 
 /// Whether an error proves that the server no longer runs at its address.
@@ -123,6 +167,7 @@ impl Owner for Sightings {
         ours: &mut dyn Iterator<Item = &quorate_gossip::pool::Member>,
     ) -> Result<(), Refused> {
         self.note(theirs);
+        self.note_applicant(theirs);
         self.rules.admit_pool(theirs, ours)
     }
 

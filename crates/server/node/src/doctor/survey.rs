@@ -7,7 +7,7 @@
 //!   per second doesn't.
 //! - Each agent in the pool ends up with a report or a symptom.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -146,13 +146,31 @@ impl Doctor {
             }
         };
         // Who is still awaited says all there is to know about a timeout.
-        let _ = timeout(duration, collect).await;
+        let (_, is_query_refused) = join(timeout(duration, collect), timeout(duration, self.is_query_refused())).await;
         *self.running_survey.lock().or_abort() = None;
         let Progress { awaited, mut tally } = std::mem::take(&mut *running.progress.lock().or_abort());
         for Awaited { agent, .. } in awaited.values() {
             tally.add_symptom(agent, Symptom::Silent);
         }
+        if is_query_refused == Ok(true) {
+            let leader = Surveyed { name: self.local.name.clone(), is_server: true };
+            tally.add_symptom(&leader, Symptom::QueryTokenRefused);
+        }
         tally
+    }
+
+    /// Whether a prepared query has a token that no longer exists.
+    async fn is_query_refused(&self) -> bool {
+        let state = self.store.snapshot();
+        let secrets: BTreeSet<&str> = state.queries().map(|query| &*query.token.exposed).collect();
+        for secret in secrets.into_iter().filter(|secret| !secret.is_empty()) {
+            let caller = Caller::with_token(secret);
+            if self.acl.permissions_in_state(&caller).await.is_err_and(|refusal| refusal.is_lasting_denial()) {
+                return true;
+            }
+            tokio::task::consume_budget().await;
+        }
+        false
     }
 
     /// Sorts the members into those that should check in, and those that can't.

@@ -31,7 +31,7 @@ impl Node {
             Body::Fire(event) => self.pool.fire(event).await.map(|()| Reply::Done)?,
             Body::Save(consistency) => {
                 let server = self.role.require_server()?;
-                let freshness = server.ready(*consistency, wait).await?;
+                let freshness = server.ready_to_save(*consistency, wait).await?;
                 let index = self.store.published().index().max(1);
                 Reply::Archive(Archive { index, freshness, pieces: server.save_archive([].into()) })
             }

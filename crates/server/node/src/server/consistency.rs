@@ -67,6 +67,21 @@ impl Server {
         confirmed
     }
 
+    /// Like [`Self::ready`], except that a server with writes that the cluster lacks saves its own state if it may.
+    pub(crate) async fn ready_to_save(
+        &self,
+        consistency: Consistency,
+        wait: LeaderWait,
+    ) -> Result<Freshness, ReadError> {
+        if let Consistency::Stale(age_max) = consistency
+            && self.consensus.has_diverged()
+            && let Some(freshness) = freshness_within(&self.consensus, age_max)
+        {
+            return Ok(freshness);
+        }
+        self.ready(consistency, wait).await
+    }
+
     /// Resolves when a read has waited long enough, and there is still no leader. A leader that is merely busy is worth
     /// waiting for, and so is a server that can elect itself.
     async fn no_leader_in_time(&self) {

@@ -23,8 +23,11 @@ pub enum Unready {
     /// It takes no part in consensus any more.
     #[error("this server has stopped; its log says why")]
     Stopped,
-    /// It runs on an older copy of its data directory.
-    #[error("this server went back in time, and doesn't vote until it has caught up with all other voters")]
+    /// It has committed entries that the cluster lacks.
+    #[error("this server has writes that the cluster lacks, and can't follow it")]
+    Diverged,
+    /// It runs on a copy of its data directory.
+    #[error("this server may have gone back in time, and doesn't vote until it has caught up with all other voters")]
     WentBack,
     /// It hears from no leader, or leads no majority.
     #[error("this server has lost touch with the majority")]
@@ -45,6 +48,7 @@ impl Server {
         match status.stall {
             _ if status.fatal.is_some() => Some(Unready::Stopped),
             Some(stall) => Some(Unready::Stalled(stall)),
+            None if self.consensus.has_diverged() => Some(Unready::Diverged),
             None if status.disk_full => Some(Unready::DiskFull),
             None => self.consensus.went_back().then_some(Unready::WentBack),
         }

@@ -82,6 +82,15 @@ pub(crate) struct Server {
     pub(crate) joining: tokio::sync::Mutex<()>,
 }
 
+/// The history's part of a disk with this much [room](Server::disk_room). It is a power of two, which seldom changes.
+pub(crate) fn history_bytes_max(room: u64) -> u64 {
+    /// Two Raft snapshots have the history while one replaces the other, beside the data and the log.
+    const DIVISOR: u64 = 8;
+    /// The least that the settings allow, too.
+    const BYTES_MIN: u64 = 1 << 20;
+    1 << (room / DIVISOR).max(BYTES_MIN).ilog2()
+}
+
 impl Server {
     /// Reads the data directory, and starts to take part in consensus.
     pub(crate) async fn start(

@@ -26,7 +26,7 @@ wire_struct!(
 );
 wire_enum!(CertificateFiles { 1 = AwaitReload(usage), 2 = AwaitRestart(usage), 3 = Unusable { usage, reason }, 4 = NotRead });
 wire_enum!(XdsProblem { 1 = EnvoyRejects, 2 = EnvoyLacks, 3 = EnvoyHangs, 4 = ProgramRejects, 5 = ProgramLacks });
-wire_enum!(SyncProblem { 1 = Unreadable(reason), 2 = Denied, 3 = Refused, 4 = NotRestored });
+wire_enum!(SyncProblem { 1 = Unreadable(reason), 2 = Denied, 3 = Refused, 4 = NotRestored, 5 = DiskStalled since 22 });
 wire_struct!(ServerReport {
     condition,
     is_in_memory,
@@ -38,7 +38,7 @@ wire_struct!(ServerReport {
     replication_problem
 });
 wire_struct!(Stranger { name, address, conflict });
-wire_enum!(Conflict { 1 = DifferentCluster, 2 = SameId(member) });
+wire_enum!(Conflict { 1 = DifferentCluster, 2 = SameId(member), 3 = Refused since 22 });
 wire_enum!(Condition {
     1 = Ready,
     2 = NoVote(waited),
@@ -47,6 +47,8 @@ wire_enum!(Condition {
     5 = DiskFull,
     6 = Stalled(reason),
     7 = Stopped,
+    8 = WentBack since 22,
+    9 = Diverged since 22,
 });
 wire_struct!(DiskSpace { free_bytes, total_bytes, free_inodes });
 wire_struct!(Exposure {
@@ -91,6 +93,8 @@ wire_enum!(Symptom {
     11 = OlderRelease,
     12 = Consul,
     13 = LeftOut,
+    14 = NameNotInDns,
+    15 = QueryTokenRefused,
 });
 
 /// It takes no bytes, so it must not be an item of a list.

@@ -9,16 +9,13 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::{Leader, interval};
+use crate::server::history_bytes_max;
 
 /// How much longer than their age allows changes may stay in an idle cluster.
 const GRANULARITY: Duration = Duration::from_secs(30);
 
 /// A disk that a new snapshot can relieve is full for a second or two.
 const FULL_MAX: Duration = Duration::from_secs(10);
-/// The history's part of the disk. Two Raft snapshots have it while one replaces the other, beside the data and the log.
-const DISK_DIVISOR: u64 = 8;
-/// The least that the settings allow, too.
-const LIMIT_BYTES_MIN: u64 = 1 << 20;
 
 pub(super) async fn run(leader: Leader) {
     let elected = Event::Elected { server: leader.local.name().to_owned(), term: leader.term };
@@ -56,8 +53,7 @@ async fn fit_disk(leader: &Leader) {
     let Some(room) = leader.server.disk_room().await else { return };
     let state = leader.store.snapshot();
     let Some(history) = state.history().filter(|_| state.format() >= FORMAT_OF_ROLLBACKS) else { return };
-    // A power of two seldom changes.
-    let limit = 1 << (room / DISK_DIVISOR).max(LIMIT_BYTES_MIN).ilog2();
+    let limit = history_bytes_max(room);
     let limit = (limit < history.settings().bytes_max).then_some(limit);
     if limit != history.disk_limit() {
         match limit {

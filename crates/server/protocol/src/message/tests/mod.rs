@@ -72,8 +72,11 @@ fn messages(formats: RangeInclusive<Format>) -> Vec<(&'static str, String, Bytes
     requests.chain(replies).collect()
 }
 
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
 fn check_frozen(file: &str, formats: RangeInclusive<Format>) {
-    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     let lines = messages(formats).into_iter().map(|(kind, name, bytes)| format!("{kind} {name} {}\n", hex(&bytes)));
     frozen(&path_of(file), lines.collect::<String>().as_bytes());
 }
@@ -84,6 +87,17 @@ fn messages_are_read_and_written_as_before() {
     for format in FORMAT_BASELINE..=FORMAT_NEWEST {
         check_frozen(&format!("v1-format{format}.txt"), format..=format);
     }
+}
+
+#[test]
+fn the_doctors_conditions_are_read_and_written_as_before() {
+    let lines = survey::conditions().into_iter().map(|(name, reply)| {
+        let reply = Ok(reply);
+        let bytes = encode_reply(&reply, 22);
+        assert_eq!(format!("{:?}", decode_reply(&bytes).expect("a reply")), format!("{reply:?}"), "{name}");
+        format!("reply {name} {}\n", hex(&bytes))
+    });
+    frozen(&path_of("v1-format22-conditions.txt"), lines.collect::<String>().as_bytes());
 }
 
 #[test]

@@ -1,6 +1,9 @@
 //! What format 22 has added for the doctor's surveys. The values of `requests` and `replies` never change.
 
-use quorate_doctor::{CertificateFiles, Diagnosis, Group, NodeReport, Survey, Symptom, XdsProblem};
+use quorate_doctor::{
+    CertificateFiles, Condition, Conflict, Diagnosis, Group, NodeReport, ServerReport, Stranger, Survey, Symptom,
+    SyncProblem, XdsProblem,
+};
 
 use crate::{Body, CachedService, CheckIn, DoctorReply, DoctorRequest, EntryDigests, Reply};
 
@@ -30,6 +33,24 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("doctor-survey-pending", DoctorReply::Survey(None)),
         ("doctor-checked-in", DoctorReply::CheckedIn(true)),
         ("doctor-diagnosis-of-fleet", DoctorReply::Diagnosis(diagnosis.into())),
+    ];
+    all.map(|(name, reply)| (name, reply.into())).into()
+}
+
+/// The conditions that the doctor names beyond those of `replies`.
+pub(super) fn conditions() -> Vec<(&'static str, Reply)> {
+    let strangers =
+        vec![Stranger { name: String::new(), address: "10.0.0.4:8301".into(), conflict: Conflict::Refused }];
+    let report = |condition| {
+        let server = Some(ServerReport { condition, strangers: strangers.clone(), ..ServerReport::default() });
+        let sync_problem = Some(SyncProblem::DiskStalled);
+        DoctorReply::Report(NodeReport { server, sync_problem, ..NodeReport::default() }.into())
+    };
+    let symptoms = [Symptom::NameNotInDns, Symptom::QueryTokenRefused].map(|it| (it, Group::default())).into();
+    let all = [
+        ("doctor-went-back", report(Condition::WentBack)),
+        ("doctor-diverged", report(Condition::Diverged)),
+        ("doctor-survey-of-names", DoctorReply::Survey(Some(Survey { symptoms, reports: Vec::new() }))),
     ];
     all.map(|(name, reply)| (name, reply.into())).into()
 }
