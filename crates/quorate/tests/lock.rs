@@ -80,12 +80,13 @@ fn the_next_holder_starts_only_after_one_that_is_cut_off_has_stopped() {
 }
 
 #[test]
-fn nobody_follows_at_once_when_a_lock_is_deleted_or_restored_away() {
+fn nobody_follows_at_once_when_a_lock_is_deleted_released_or_restored_away() {
     let scratch = Scratch::new("lock-deleted");
     let agent = Agent::start_in_memory(&[]);
     let backup = scratch.path("backup");
     agent.tell(&["snapshot", "save", &backup], b"");
-    for (limit, way) in [(1, "delete"), (2, "delete"), (2, "evict"), (1, "restore"), (2, "restore")] {
+    let ways = ["delete", "release", "restore"].into_iter().flat_map(|way| [(1, way), (2, way)]);
+    for (limit, way) in ways.chain([(2, "evict")]) {
         let name = format!("{way}{limit}");
         let lock = ["lock", &format!("-n={limit}")];
         let command = format!("echo >>{}; exec sleep 30", scratch.path(&name));
@@ -98,6 +99,13 @@ fn nobody_follows_at_once_when_a_lock_is_deleted_or_restored_away() {
         match way {
             "delete" => agent.tell(&["kv", "delete", "-recurse", &name], b""),
             "evict" => agent.tell(&["kv", "delete", keys.lines().last().unwrap()], b""),
+            "release" => {
+                let key = keys.lines().last().unwrap();
+                let detail = agent.tell(&["kv", "get", "-detailed", key], b"");
+                let field = |name| detail.lines().find_map(|line| line.strip_prefix(name)).unwrap().trim();
+                let (session, flags) = (format!("-session={}", field("Session")), format!("-flags={}", field("Flags")));
+                agent.tell(&["kv", "put", "-release", &session, &flags, key], b"")
+            }
             _ => agent.tell(&["snapshot", "restore", &backup], b""),
         };
         assert_eq!(agent.outcome(&[&lock[..], &["-timeout=300ms", &name, "true"]].concat()).0, Some(1), "{name}");
@@ -159,14 +167,33 @@ fn everything_that_a_command_started_ends_when_its_lock_is_lost() {
     // One ends at SIGTERM, one has to be killed.
     let willing = scratch.detached_sleep("processes", "");
     let unwilling = scratch.detached_sleep("processes", "trap \"\" TERM;");
-    let script = format!("{willing} {unwilling} wait");
+    let daemon = scratch.detached_sleep("processes", "");
+    let script = format!("( {daemon} ); {willing} {unwilling} wait");
     let mut holder = agent.spawn(&["lock", "job", &script], Stdio::null(), Stdio::null());
-    let processes = scratch.lines("processes", 2);
+    let processes = scratch.lines("processes", 3);
     assert!(processes.iter().all(|process| runs(process)));
     agent.tell(&["kv", "delete", "job/.lock"], b"");
     assert_eq!(holder.wait().unwrap().code(), Some(2));
     // What is killed last may take a moment to end.
     wait_until("the end of what the command started", || !processes.iter().any(|process| runs(process)));
+}
+
+#[test]
+fn a_command_ends_with_its_daemons_when_lock_is_frozen() {
+    let scratch = Scratch::new("lock-frozen");
+    let agent = Agent::start_in_memory(&[]);
+    let daemon = scratch.detached_sleep("processes", "");
+    let script = format!("( {daemon} ); echo $$ >>{}; exec sleep 600", scratch.path("processes"));
+    let mut holder = agent.spawn(&["lock", "-monitor-retry=0", "job", &script], Stdio::null(), Stdio::null());
+    let processes = scratch.lines("processes", 2);
+    // By the time of a renewal, the guard has its deadline.
+    let applied = || agent.ask("GET", "/v1/agent/self", "").split("applied_index").nth(1).map(|it| it[..9].to_owned());
+    let before = applied();
+    wait_until("the lease is renewed", || applied() != before);
+    signal(&holder, Signal::SIGSTOP);
+    wait_until("the end of the command", || !processes.iter().any(|process| runs(process)));
+    signal(&holder, Signal::SIGCONT);
+    assert_eq!(holder.wait().unwrap().code(), Some(2));
 }
 
 #[test]

@@ -209,7 +209,7 @@ impl Run {
         if !self.cluster.offloads_all_logs && !self.plan.has_old_disk() {
             writers.spawn(clients::interfere(self.router()));
         }
-        // Runs about the feed stay in their format, and restore snapshots all the time.
+        // Runs about the feed restore snapshots all the time, which ends every lock.
         if !self.plan.is_about_feed {
             for client in 0..2 {
                 writers.spawn(clients::run_commands(client, self.router()));

@@ -5,7 +5,7 @@
 //! - a semaphore has a key `PREFIX/SESSION` for each contender, acquired with its session. The limit and the sessions
 //!   that hold a slot are in `PREFIX/.lock`, which is changed only by check-and-set.
 //!
-//! The session has a TTL of 15 s and is renewed every 7.5 s. If this program is killed, so is the command, and the lock
+//! The session has a TTL of 15 s and is renewed every 7.5 s. If this program is killed or frozen, the command is killed, and the lock
 //! is free after two TTLs. In all other cases, including a signal at any time, it releases the lock and destroys the
 //! session.
 
@@ -186,28 +186,26 @@ impl Job {
         let stdin = if self.flags.pass_stdin.unwrap_or(false) { Stdio::inherit() } else { Stdio::null() };
         let mut command = self.script.command(stdin);
         command.env("CONSUL_LOCK_HELD", "true").env("QUORATE_FENCING_TOKEN", lease.fencing_token.to_string());
-        match Running::start(command, Some(&Arc::new(Guard::default()))) {
-            Ok(child) => self.supervise(child, holding, lease, shutdown).await,
+        let guard = Arc::new(Guard::with_daemons());
+        let lost = holding.lost(lease, self.retries, |deadline| guard.kill_at(deadline.into_std()));
+        match Running::start(command, Some(&guard)) {
+            Ok(child) => self.supervise(child, lost, shutdown).await,
             Err(error) => Ended { cause: Cause::Itself, problem: Some(format!("Error starting handler: {error}")) },
         }
     }
 
     /// Waits until the command ends. Ends it if the lock is lost or this program is interrupted.
-    async fn supervise(
-        &self,
-        mut child: Running,
-        holding: &Holding<'_>,
-        lease: Lease,
-        shutdown: &mut Shutdown,
-    ) -> Ended {
+    async fn supervise(&self, mut child: Running, lost: impl Future<Output = ()>, shutdown: &mut Shutdown) -> Ended {
         let cause = tokio::select! {
+            // After a pause of this program, the guard may have killed the command because the lease ran out.
+            biased;
+            () = lost => {
+                self.say("Lock lost, killing child");
+                Cause::LockLost
+            }
             status = child.wait() => {
                 self.say("Child terminated, releasing lock");
                 return Ended::new(Cause::Itself, status.ok());
-            }
-            () = holding.lost(lease, self.retries) => {
-                self.say("Lock lost, killing child");
-                Cause::LockLost
             }
             () = shutdown.requested() => {
                 self.say("Shutdown triggered, killing child");

@@ -175,8 +175,9 @@ pub(crate) enum Command {
     /// Runs a command while holding a lock.
     #[command(
         after_help = "The lock is the key PREFIX/.lock. If it is lost, the command and all that it started are ended. If\n\
-        this program is killed, so is the command, and the lock is free again within 45 s. A holder that\n\
-        can't write to the servers for 9 s ends its command, before anybody else can get the lock.\n\n\
+        this program is killed or frozen, the command is killed, and the lock is free again within 45 s. A\n\
+        holder that can't write to the servers for 9 s ends its command, before anybody else can get the lock.\n\
+        The lock ends with the command itself, even if that leaves a daemon running.\n\n\
         The command gets CONSUL_LOCK_HELD=true, and in QUORATE_FENCING_TOKEN a number that is higher than that\n\
         of any earlier holder in this cluster. Pass it to what you write to, in case this machine freezes.\n\
         Ctrl-Z has no effect.\n\n\

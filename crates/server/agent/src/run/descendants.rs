@@ -1,7 +1,8 @@
 //! Ending a command with everything that it started, whatever group or session that is in.
 //!
 //! A daemon is spared here: it has detached itself from its ancestors, like one restarted by a handler. Daemons are
-//! killed only when a check times out ([`orphans`](super::orphans)), since they would pile up with each run.
+//! killed only when a check times out, since they would pile up with each run, or when a lock is lost
+//! ([`orphans`](super::orphans)).
 
 use std::fs;
 
@@ -85,6 +86,13 @@ impl LastingId {
     /// Whether the process is still running.
     pub(super) fn runs(self) -> bool {
         Self::of(self.id) == Some(self)
+    }
+
+    /// Sends SIGTERM, unless the process is in this group, which gets its own.
+    pub(super) fn terminate_outside(self, group: Pid) {
+        if self.runs() && getpgid(Some(self.id)) != Ok(group) {
+            let _ = kill_process(self.id, Signal::TERM);
+        }
     }
 
     /// Kills the process with its group and descendants, if it is still running.

@@ -9,6 +9,8 @@
 //! @1000    the agent has this process id
 //! +1234    the script with this process id has started
 //! -1234    it has ended
+//! =MARK    the processes with this in their environment count as part of the scripts
+//! !9000    kill them also if no line comes for so many milliseconds
 //! ```
 
 use std::collections::{HashMap, HashSet};
@@ -19,12 +21,14 @@ use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_base::panics::OrAbort as _;
+use rustix::net::sockopt::{Timeout, set_socket_timeout};
 use rustix::process::{Pid, getpid, getppid};
 
 use super::descendants::{LastingId, process_id};
+use super::orphans::Mark;
 
 /// The first argument of the program when it is started as the guard.
 pub const GUARD_COMMAND: &str = "guard-scripts";
@@ -48,6 +52,7 @@ pub struct Guard {
 struct State {
     /// The scripts that run.
     running: HashSet<Pid>,
+    mark: Option<Mark>,
     process: Option<Process>,
     /// Whether the last attempt to start the guard failed. Each script triggers a new attempt.
     has_failed: bool,
@@ -74,6 +79,21 @@ pub(super) struct Guarded {
 }
 
 impl Guard {
+    /// A guard for one command, which ends together with the daemons that it has started, unless it ends by itself.
+    pub fn with_daemons() -> Self {
+        Self { state: Mutex::new(State { mark: Some(Mark::of_lock()), ..State::default() }) }
+    }
+
+    pub(super) fn mark(&self) -> Option<Mark> {
+        self.state.lock().or_abort().mark.clone()
+    }
+
+    /// Has the scripts killed at this time, unless this is called again before. That works while this process is frozen.
+    pub fn kill_at(&self, deadline: Instant) {
+        let left_ms = deadline.saturating_duration_since(Instant::now()).as_millis().max(1);
+        self.state.lock().or_abort().send(&format!("!{left_ms}\n"));
+    }
+
     /// Has a script killed if this process is.
     pub(super) fn watch(self: &Arc<Self>, script: Pid) -> Guarded {
         let mut state = self.state.lock().or_abort();
@@ -103,7 +123,7 @@ impl State {
         if self.running.is_empty() {
             return;
         }
-        let started = start(&self.running);
+        let started = start(&self.running, self.mark.as_ref());
         if let Err(error) = &started
             && !self.has_failed
         {
@@ -115,12 +135,13 @@ impl State {
 }
 
 /// Starts the guard and names the scripts that run.
-fn start(running: &HashSet<Pid>) -> io::Result<Process> {
+fn start(running: &HashSet<Pid>, mark: Option<&Mark>) -> io::Result<Process> {
     let (mut socket, theirs) = UnixStream::pair()?;
     socket.set_nonblocking(true)?;
     // Written before the guard starts: if the write failed halfway, a running guard would kill the scripts it had read
     // so far.
-    let lines: String = running.iter().map(|script| format!("+{script}\n")).collect();
+    let scripts = running.iter().map(|script| format!("+{script}\n"));
+    let lines: String = scripts.chain(mark.map(|mark| format!("={}\n", mark.0))).collect();
     socket.write_all(format!("@{}\n{lines}", getpid()).as_bytes())?;
     let mut command = Command::new(THIS_PROGRAM);
     // In a process group of its own, since Ctrl-C goes to the agent's whole group.
@@ -131,19 +152,29 @@ fn start(running: &HashSet<Pid>) -> io::Result<Process> {
 
 /// The guard itself: keeps track of the scripts named on standard input, and kills those that are left when it closes.
 pub fn guard_scripts() {
-    guard(io::stdin().lock(), |agent| getppid() == Some(agent));
+    // This can't fail on the socket that the agent has made.
+    let limit_wait = |wait| _ = set_socket_timeout(io::stdin(), Timeout::Recv, Some(wait));
+    guard(io::stdin().lock(), limit_wait, |agent| getppid() == Some(agent));
 }
 
-fn guard(lines: impl BufRead, mut is_parent: impl FnMut(Pid) -> bool) {
+fn guard(lines: impl BufRead, limit_wait: impl Fn(Duration), mut is_parent: impl FnMut(Pid) -> bool) {
     let mut agent = None;
     let mut running = HashMap::new();
-    for line in lines.lines().map_while(Result::ok) {
-        let Some((change, process)) = line.split_at_checked(1) else { continue };
-        let Some(process) = process_id(process) else { continue };
-        match change {
-            "@" => agent = Some(process),
-            "+" => _ = running.insert(process, LastingId::of(process)),
-            _ => _ = running.remove(&process),
+    let mut mark = None;
+    for line in lines.lines() {
+        let Ok(line) = line else {
+            // The time is up, and the agent may still be there.
+            agent = None;
+            break;
+        };
+        let Some((change, rest)) = line.split_at_checked(1) else { continue };
+        match (change, process_id(rest)) {
+            ("=", _) => mark = Some(Mark(rest.to_owned())),
+            ("!", _) => rest.parse().into_iter().map(Duration::from_millis).for_each(&limit_wait),
+            ("@", process) => agent = process,
+            ("+", Some(process)) => _ = running.insert(process, LastingId::of(process)),
+            ("-", Some(process)) => _ = running.remove(&process),
+            _ => {}
         }
     }
     // The socket closes a moment before the agent's children get a new parent. A script is stopped while its
@@ -152,7 +183,9 @@ fn guard(lines: impl BufRead, mut is_parent: impl FnMut(Pid) -> bool) {
     for _ in (0..LOOKS_MAX).take_while(|_| agent.is_some_and(&mut is_parent)) {
         thread::sleep(LOOK_EVERY);
     }
+    let mark = mark.filter(|_| !running.is_empty());
     running.into_values().flatten().for_each(LastingId::kill);
+    mark.into_iter().for_each(Mark::kill_now);
 }
 
 #[cfg(test)]
@@ -169,7 +202,7 @@ mod tests {
     fn scripts_that_are_left_are_killed() {
         let (mut ended, ended_pid) = sleeping();
         let (mut left, left_pid) = sleeping();
-        guard(format!("+{ended_pid}\n+{left_pid}\n-{ended_pid}\nodd\n").as_bytes(), |_| false);
+        guard(format!("+{ended_pid}\n+{left_pid}\n-{ended_pid}\nodd\n").as_bytes(), drop, |_| false);
         assert!(!left.wait().unwrap().success());
         assert_eq!(ended.try_wait().unwrap(), None);
         ended.kill().unwrap();
@@ -180,7 +213,7 @@ mod tests {
     fn scripts_are_left_alone_until_the_agent_has_exited() {
         let (mut script, pid) = sleeping();
         let mut looks = 0;
-        guard(format!("@1000\n+{pid}\n").as_bytes(), |agent| {
+        guard(format!("@1000\n+{pid}\n").as_bytes(), drop, |agent| {
             assert_eq!((agent.as_raw_pid(), script.try_wait().unwrap()), (1000, None));
             looks += 1;
             looks < 3

@@ -20,6 +20,8 @@ use super::descendants::{LastingId, process_id};
 
 /// The environment variable with the mark.
 const VARIABLE: &str = "QUORATE_CHECK_RUN";
+/// The same for the command of a lock, which may itself run checks.
+const VARIABLE_OF_LOCK: &str = "QUORATE_LOCK_RUN";
 
 /// The most marks that wait for a search. It takes milliseconds, so there are this many only if it is stuck.
 const WAITING_MAX: usize = 4_096;
@@ -28,14 +30,37 @@ const WAITING_MAX: usize = 4_096;
 const SEARCHES_MAX: usize = 4;
 
 /// The entry in the environment that all processes of one run inherit.
-pub(super) struct Mark(Vec<u8>);
+#[derive(Clone)]
+pub(super) struct Mark(pub(super) String);
 
 impl Mark {
     /// Gives a command a mark that no other on this machine has.
     pub(super) fn set(command: &mut Command) -> Self {
-        let value = format!("{:016x}", RandomState::new().hash_one(std::process::id()));
-        command.env(VARIABLE, &value);
-        Self(format!("{VARIABLE}={value}").into_bytes())
+        let mark = Self::new(VARIABLE);
+        mark.give_to(command);
+        mark
+    }
+
+    pub(super) fn of_lock() -> Self {
+        Self::new(VARIABLE_OF_LOCK)
+    }
+
+    fn new(variable: &str) -> Self {
+        Self(format!("{variable}={:016x}", RandomState::new().hash_one(std::process::id())))
+    }
+
+    pub(super) fn give_to(&self, command: &mut Command) {
+        command.envs(self.0.split_once('='));
+    }
+
+    /// The processes with this mark. Blocking.
+    pub(super) fn processes(&self) -> Vec<LastingId> {
+        marked(&[self.0.clone().into_bytes()].into())
+    }
+
+    /// Kills them. Blocking.
+    pub(super) fn kill_now(self) {
+        kill_marked(&[self.0.into_bytes()].into());
     }
 
     /// Kills all processes with this mark in the background.
@@ -55,10 +80,14 @@ impl Mark {
 
 fn search(waiting: &Receiver<Mark>) {
     while let Ok(first) = waiting.recv() {
-        let marks = waiting.try_iter().take(WAITING_MAX).chain([first]).map(|mark| mark.0).collect();
-        let searches = (0..SEARCHES_MAX).map(|_| marked(&marks));
-        searches.take_while(|found| !found.is_empty()).flatten().for_each(LastingId::kill);
+        let marks = waiting.try_iter().take(WAITING_MAX).chain([first]).map(|mark| mark.0.into_bytes());
+        kill_marked(&marks.collect());
     }
+}
+
+fn kill_marked(marks: &HashSet<Vec<u8>>) {
+    let searches = (0..SEARCHES_MAX).map(|_| marked(marks));
+    searches.take_while(|found| !found.is_empty()).flatten().for_each(LastingId::kill);
 }
 
 /// The processes that have one of these marks.

@@ -13,6 +13,7 @@ use tokio::process::{Child, Command};
 use super::descendants::{kill_with_descendants, terminate_with_descendants};
 use super::dial;
 use super::guard::{Guard, Guarded};
+use super::orphans::Mark;
 
 /// How long a command may take to end after SIGTERM, before SIGKILL.
 pub const GRACE: Duration = Duration::from_secs(5);
@@ -25,16 +26,20 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 pub struct Running {
     child: Child,
     _guarded: Option<Guarded>,
+    /// If its daemons end with it.
+    mark: Option<Mark>,
 }
 
 impl Running {
     /// Starts a command. With a guard, it also ends if this program is killed. An error names the command, in Go's
     /// words.
     pub fn start(mut command: Command, guard: Option<&Arc<Guard>>) -> io::Result<Self> {
+        let mark = guard.and_then(|guard| guard.mark());
+        mark.iter().for_each(|mark| mark.give_to(&mut command));
         let started = command.process_group(0).spawn();
         let child = started.map_err(|error| named(command.as_std().get_program(), &error))?;
         let guarded = process_id(&child).zip(guard).map(|(id, guard)| guard.watch(id));
-        Ok(Self { child, _guarded: guarded })
+        Ok(Self { child, _guarded: guarded, mark })
     }
 
     /// Its process id, unless it has been waited for.
@@ -61,7 +66,11 @@ impl Running {
     /// unless it had ended before.
     pub async fn end(&mut self) -> Option<ExitStatus> {
         let leader = process_id(&self.child)?;
-        let processes = terminate_with_descendants(leader);
+        let mut daemons = self.mark.iter().flat_map(Mark::processes).collect::<Vec<_>>();
+        let mut processes = terminate_with_descendants(leader);
+        daemons.retain(|daemon| !processes.contains(daemon));
+        daemons.iter().for_each(|daemon| daemon.terminate_outside(leader));
+        processes.extend(daemons);
         let all_ended = async {
             while !has_ended(leader) || processes.iter().any(|process| process.runs()) {
                 tokio::time::sleep(LOOK_EVERY).await;
@@ -71,6 +80,7 @@ impl Running {
         for process in processes {
             process.kill();
         }
+        self.mark.take().into_iter().for_each(Mark::kill_now);
         // Some processes in the group may already be orphans. This fails if the group is empty.
         let _ = kill_process_group(leader, Signal::KILL);
         self.child.wait().await.ok()

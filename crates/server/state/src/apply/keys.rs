@@ -100,6 +100,9 @@ impl State {
         let old = self.keys.get(&key).cloned();
         match lock_of(old.as_deref()) {
             (Some(holder), lock_index) if holder == session => {
+                if let Some(old) = old.as_deref().filter(|_| self.follows(FORMAT_OF_ROLLBACKS)) {
+                    self.start_lock_delay(key.clone(), self.delay_after_releasing(old, &value));
+                }
                 Some(self.write(key, value, old, None, lock_index, effects))
             }
             _ => None,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use memchr::memmem;
 
-use crate::{Key, KeyEntry, LOCK_FLAGS, SEMAPHORE_FLAGS, SEMAPHORE_KEY, State};
+use crate::{Key, KeyEntry, KeyValue, LOCK_FLAGS, LOCK_RUNNING, LOCK_STOPPED, SEMAPHORE_FLAGS, SEMAPHORE_KEY, State};
 
 impl State {
     pub(super) fn start_lock_delay(&mut self, key: Key, delay_ms: u64) {
@@ -28,6 +28,12 @@ impl State {
             }
             _ => 0,
         }
+    }
+
+    /// Anybody who can read a lock can release it with its holder's session. Only the value shows that it was somebody else.
+    pub(super) fn delay_after_releasing(&self, entry: &KeyEntry, written: &KeyValue) -> u64 {
+        let is_taken_away = *entry.value == *LOCK_RUNNING && *written.value != *LOCK_STOPPED;
+        if is_taken_away { self.delay_of(entry) } else { 0 }
     }
 
     /// Delays the locks and slots that were held in the state that this one replaces, and are not any more.

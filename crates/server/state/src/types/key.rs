@@ -119,6 +119,10 @@ pub const LOCK_FLAGS: u64 = 0x2ddc_cbc0_58a5_0c18;
 pub const SEMAPHORE_FLAGS: u64 = 0xe0f6_9a2b_aa41_4de0;
 /// The name of the latter in the semaphore's folder.
 pub const SEMAPHORE_KEY: &str = ".lock";
+/// The value of the key that `quorate lock` holds while its command may run. Releasing such a key starts its lock delay.
+pub const LOCK_RUNNING: &[u8] = b"quorate:running";
+/// The value with which the holder itself releases that key once the command has ended. That starts no delay.
+pub const LOCK_STOPPED: &[u8] = b"quorate:stopped";
 
 #[cfg(test)]
 mod tests {

@@ -1,7 +1,7 @@
 //! Acquires a lock or a slot of a semaphore, and releases it.
 
 use quorate_api::client::{Delete, PutCondition, Write};
-use quorate_state::LOCK_FLAGS;
+use quorate_state::{LOCK_FLAGS, LOCK_STOPPED};
 
 use super::holding::{DELAYED_RETRY, Holding, HoldingError};
 use super::lease::Lease;
@@ -56,7 +56,11 @@ impl Holding<'_> {
         }
         let write = Write { flags: LOCK_FLAGS, condition: PutCondition::Release(self.session.to_owned()) };
         let held = self.read(0).await?.1.is_some_and(|pair| pair.session == self.session);
-        if held && self.client.kv_put(&self.key, b"", &write).await? { Ok(()) } else { Err(HoldingError::NotHeld) }
+        if held && self.client.kv_put(&self.key, LOCK_STOPPED, &write).await? {
+            Ok(())
+        } else {
+            Err(HoldingError::NotHeld)
+        }
     }
 
     /// Stops being a contender. If this fails, ending the session has the same effect.

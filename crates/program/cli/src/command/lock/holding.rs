@@ -59,8 +59,26 @@ impl<'a> Holding<'a> {
 
     /// Reads the key, as soon as it has changed after `index`.
     pub(super) async fn read(&self, index: u64) -> Result<(u64, Option<KvPair<'static>>), Error> {
-        let query = Query { index, consistency: Consistency::Consistent, ..Query::default() };
-        let answer = self.client.kv_get(&self.key, &query).await?;
+        let get = async |index| {
+            let query = Query { index, consistency: Consistency::Consistent, ..Query::default() };
+            self.client.kv_get(&self.key, &query).await
+        };
+        let answer = wait_or_poll(index, get).await?;
         Ok((answer.index, answer.value))
+    }
+}
+
+/// Makes a blocking query. While the agent has no room for it, reads after a pause instead.
+pub(super) async fn wait_or_poll<T, F>(mut index: u64, read: impl Fn(u64) -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let is_blocking = index > 0;
+    loop {
+        match read(index).await {
+            Err(error) if is_blocking && error.status() == Some(429) => tokio::time::sleep(DELAYED_RETRY).await,
+            answer => return answer,
+        }
+        index = 0;
     }
 }

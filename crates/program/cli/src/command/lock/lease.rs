@@ -1,6 +1,6 @@
 //! Decides for how long a holder may go on.
 //!
-//! The holder regularly sends a transaction that changes nothing, and fails unless it has the lock. If that succeeds,
+//! The holder regularly sends a transaction that marks its key as in use, and fails unless it has the lock. If that succeeds,
 //! whatever ends the lock comes later in the log, and nobody gets the lock for the lock delay after that. So the holder
 //! stops early enough to be done within the lock delay of its last such transaction. That holds whatever fails in
 //! between, without any guess at how soon that is noticed.
@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use quorate_agent::run::GRACE;
 use quorate_api::client::{Error, Query};
-use quorate_api::{TxnKv, TxnOperation, TxnResult};
-use quorate_state::{LOCK_FLAGS, SEMAPHORE_FLAGS};
+use quorate_api::{Bytes64, TxnKv, TxnOperation, TxnResult};
+use quorate_state::{LOCK_FLAGS, LOCK_RUNNING, SEMAPHORE_FLAGS};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::holding::{Holding, HoldingError};
@@ -55,18 +55,21 @@ impl Holding<'_> {
         }
     }
 
-    /// Resolves when the lock or slot is lost, or when that can't be ruled out any more.
-    pub(crate) async fn lost(&self, lease: Lease, retries: u32) {
+    /// Resolves when the lock or slot is lost, or when that can't be ruled out any more. `renewed` gets each new time
+    /// by which the holder must be gone, should it not be renewed again.
+    pub(crate) async fn lost(&self, lease: Lease, retries: u32, renewed: impl Fn(Instant)) {
+        let delay = lock_delay(retries);
         tokio::select! {
             () = self.watch(retries) => {}
-            () = self.renew(lease.since, lock_delay(retries) - GRACE - MARGIN) => {}
+            () = self.renew(lease.since, delay - GRACE - MARGIN, |since| renewed(since + delay - MARGIN / 2)) => {}
         }
     }
 
     /// Returns when the lock is lost, or no renewal has succeeded for `duration`.
-    async fn renew(&self, mut since: Instant, duration: Duration) {
+    async fn renew(&self, mut since: Instant, duration: Duration, renewed: impl Fn(Instant)) {
         let mut next = since + RENEWAL;
         loop {
+            renewed(since);
             let proving = async {
                 sleep_until(next).await;
                 (Instant::now(), self.prove().await)
@@ -86,9 +89,10 @@ impl Holding<'_> {
             _ => (semaphore::contender(self, self.session), SEMAPHORE_FLAGS),
         };
         let step = |verb: &str, key: &str| TxnKv { verb: verb.to_owned(), key: key.to_owned(), ..TxnKv::default() };
+        let value = Some(Bytes64(LOCK_RUNNING.into()));
         let steps = [
             TxnKv { session: self.session.to_owned(), ..step("check-session", &own) },
-            TxnKv { session: self.session.to_owned(), flags, ..step("lock", &own) },
+            TxnKv { session: self.session.to_owned(), flags, value, ..step("lock", &own) },
             step("get", &self.key),
         ];
         let steps = steps.map(|kv| TxnOperation { kv: Some(kv), ..TxnOperation::default() });

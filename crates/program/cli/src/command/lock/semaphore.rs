@@ -10,7 +10,7 @@ use quorate_api::{Bytes64, KvPair, TxnKv, TxnOperation};
 use quorate_state::{SEMAPHORE_FLAGS, parse_id};
 use serde::{Deserialize, Serialize};
 
-use super::holding::{DELAYED_RETRY, Holding, HoldingError};
+use super::holding::{DELAYED_RETRY, Holding, HoldingError, wait_or_poll};
 
 /// The content of the key that lists the holders.
 #[derive(Debug, Serialize, Deserialize)]
@@ -40,8 +40,8 @@ pub(super) async fn acquire(holding: &Holding<'_>) -> Result<(), HoldingError> {
     }
     let mut index = 0;
     loop {
-        let query = Query { index, ..Query::default() };
-        let listed = holding.client.kv_list(&holding.prefix, &query).await?;
+        let list = async |index| holding.client.kv_list(&holding.prefix, &Query { index, ..Query::default() }).await;
+        let listed = wait_or_poll(index, list).await?;
         index = listed.index;
         let (mut slots, modify_index) = current(holding, &listed.value)?;
         let is_delayed = drop_dead_holders(holding, &mut slots, &listed.value).await?;

@@ -87,6 +87,6 @@ async fn lead(
     };
     tokio::select! {
         () = saving => bail!("Giving up leadership, because too many snapshots failed"),
-        () = lock.lost(lease, MONITOR_RETRIES) => bail!("Lost leadership"),
+        () = lock.lost(lease, MONITOR_RETRIES, |_| ()) => bail!("Lost leadership"),
     }
 }
