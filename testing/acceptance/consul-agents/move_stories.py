@@ -50,7 +50,13 @@ class Cluster:
         self.until_migrate("check")
         assert "if their dns_san" in self.server.migrate("check").stdout
         cases = " ".join(f"{server.name}) kill -9 {server.process.pid};;" for server in self.old)
-        self.migrate("switch", f"-stop-command=case $MIGRATE_NODE in {cases} esac")
+        stop = f"case $MIGRATE_NODE in {cases} esac"
+        assert "-accept-loss=restarts" in self.server.migrate("switch", f"-stop-command={stop}").stdout
+        self.migrate("switch", f'-stop-command=sh -c "$MIGRATE_LOCK_OUT" && {stop}')
+        for server in self.old:
+            server.process.wait()
+            server.start(server.binary)
+            same(server.process.wait(timeout=SECONDS_MAX), 1)
 
     def start_apart(self) -> str:
         """Starts Consul for the way back, which needs the newer release. Returns the flag that names it."""

@@ -60,7 +60,7 @@ class Site:
         self.await_command("rehearse", f"-compare-addr={self.server.address}:8500")
         self.await_command("check")
         kills = " ".join(f"{server.name}) kill -9 {server.process.pid};;" for server in self.serving)
-        self.migrate("switch", f"-stop-command={before_each_stop}; case $MIGRATE_NODE in {kills} esac")
+        self.migrate("switch", f"-stop-command={before_each_stop}; sh -c \"$MIGRATE_LOCK_OUT\" && case $MIGRATE_NODE in {kills} esac")
         self.serving = self.ours
 
     def start_empty(self, **changes) -> None:

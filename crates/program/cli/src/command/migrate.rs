@@ -99,7 +99,10 @@ async fn abort(flags: &MigrateFlags) -> Result<(), Failure> {
     let servers = Servers::connect(flags, None).await?;
     let was_moving_back = servers.overview().await?.phase == Phase::ToConsul;
     match Run::new(&servers, Options { timeout: Duration::ZERO, accepted: Accepted::NONE }).abort().await? {
-        Phase::Consul => print("The cluster uses Consul's servers. Start those that were stopped, with their data."),
+        Phase::Consul => print(
+            "The cluster uses Consul's servers. Start those that were stopped, with their data. \
+             If they were locked out, delete raft/peers.json there first.",
+        ),
         _ if was_moving_back => print("The cluster uses Quorate's servers. Stop Consul's: they may have an old copy."),
         _ => Err(Failure::new(
             "Nothing to abort: Quorate's servers have the data. To undo that, see `quorate migrate back`.",
@@ -121,11 +124,14 @@ async fn move_to(goal: Phase, flags: &MoveFlags, stop_command: Option<StopComman
         return Err(Failure::new("-timeout must be between 1s and 10m"));
     }
     let CheckFlags { settings_addr, losses, rest } = &flags.rest;
-    let servers = Servers::connect(rest, stop_command).await?.comparing(settings_addr);
+    let mut servers = Servers::connect(rest, stop_command).await?.comparing(settings_addr);
     // A wrong address or token needs no advice on how to recover.
-    servers.overview().await?;
-    let mut interruptions = Interruptions::listen()?;
+    let overview = servers.overview().await?;
     let accepted = Accepted(losses.accept_loss.clone());
+    if let Some(loss) = servers.prepare_stops(&overview).await.filter(|loss| !accepted.covers(loss)) {
+        return Err(Error::Losses(vec![loss]).into());
+    }
+    let mut interruptions = Interruptions::listen()?;
     let mut run = Run::new(&servers, Options { timeout: flags.timeout.to_std(), accepted });
     let interrupted = async {
         interruptions.next().await;

@@ -18,7 +18,7 @@ const HOST_HELP: &str = "Example: quorate migrate host -dry-run\n\n\
     Run it as root on the agent's machine. With ACLs, it needs a token that may write the agent and read its node, \
     sessions and services. If a step fails, it restores the old agent. If it is killed, run it again.";
 
-const SWITCH_HELP: &str = "Example: quorate migrate switch -stop-command=./stop-consul\n\n\
+const SWITCH_HELP: &str = "Example: quorate migrate switch -stop-command='./stop-consul \"$MIGRATE_LOCK_OUT\"'\n\n\
     If it fails or is killed, run it again. Don't start a Consul server that it has stopped, except after `migrate abort`.";
 
 /// A step of the move between Consul's servers and Quorate's.
@@ -145,7 +145,7 @@ pub(crate) struct MoveFlags {
 #[derive(Debug, Args)]
 pub(crate) struct SwitchFlags {
     /// A shell command that stops the Consul server $MIGRATE_NODE at the IP address $MIGRATE_HOST, and keeps it from
-    /// restarting. It must not make the server leave, and must succeed if it has stopped already. Required.
+    /// restarting by running the shell command $MIGRATE_LOCK_OUT there. It must not make the server leave, and must succeed if it has stopped already. Required.
     #[arg(long, value_name = "COMMAND")]
     pub(crate) stop_command: Option<String>,
     #[command(flatten)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use quorate_api::client::{self, Client, Query, RawAnswer};
-use quorate_migration::{Cluster, Error, Snapshot, Step};
+use quorate_migration::{Cluster, Error, Loss, Snapshot, Step};
 use quorate_protocol::migration::{Advance, Depth, FINISHED, Finding, HOLD_MS_MAX, Kind, Overview, RaftPeer};
 use quorate_state::Record;
 use serde::de::DeserializeOwned;
@@ -63,6 +63,15 @@ impl Servers {
     /// Also reads the settings of the servers at these addresses.
     pub(super) fn comparing(self, addresses: &[String]) -> Self {
         Self { settings_addresses: addresses.to_vec(), ..self }
+    }
+
+    /// Gets the stop command ready, if there is one. Returns what would be lost with it.
+    pub(super) async fn prepare_stops(&mut self, overview: &Overview) -> Option<Loss> {
+        if self.stop_command.as_ref()?.locks_out() {
+            let settings = self.settings(overview).await;
+            self.stop_command.as_mut()?.learn(&settings);
+        }
+        self.stop_command.as_ref()?.loss(overview)
     }
 
     /// Whether this run has begun to take Consul's quorum away.

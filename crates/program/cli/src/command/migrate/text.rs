@@ -82,7 +82,7 @@ pub(super) fn advice(goal: Phase, now: Option<Phase>) -> String {
         _ if now == goal => "Run this command again to finish.",
         Phase::Consul => {
             "They take writes only if they still have a quorum.\n\
-             Fix the cause, and run the switch again. Or run `quorate migrate abort`, and then start the stopped ones."
+             Fix the cause, and run the switch again. Or run `quorate migrate abort`, which says how to start the stopped ones."
         }
         Phase::Quorate => "Start Consul's with empty data directories before you try again.",
         Phase::ToQuorate | Phase::ToConsul => {
