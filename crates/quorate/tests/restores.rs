@@ -103,9 +103,56 @@ fn a_repeated_restore_and_a_restart_leave_the_way_back() {
     agent.stop();
     let agent = start();
     let plan = snapshot(&agent, "rollback", &["-dry-run"]);
-    let earlier = plan.split([' ', ',']).rfind(|word| word.starts_with("-before=")).unwrap();
+    let earlier = plan.split([' ', ',']).find(|word| word.starts_with("-before=")).unwrap();
     snapshot(&agent, "rollback", &[earlier]);
     assert_eq!(keys(&agent), "precious ");
+}
+
+#[test]
+fn a_repeated_restore_keeps_a_state_with_fewer_writes_than_earlier_ones() {
+    let scratch = Scratch::new("restore-small");
+    let agent = Agent::start_in_memory(&[]);
+    let empty = save(&agent, &scratch, "empty");
+    for (key, writes) in [("first", 20), ("second", 20), ("orders", 1), ("", 0)] {
+        for write in 0..writes {
+            agent.ask("PUT", &format!("/v1/kv/{key}"), &write.to_string());
+        }
+        snapshot(&agent, "restore", &[&empty]);
+    }
+    let plan = snapshot(&agent, "rollback", &["-dry-run"]);
+    snapshot(&agent, "rollback", &[plan.split([' ', ',']).rfind(|word| word.starts_with("-before=")).unwrap()]);
+    assert_eq!(keys(&agent), "orders ");
+}
+
+#[test]
+fn revived_tokens_are_deleted_again_by_a_rollback() {
+    let scratch = Scratch::new("restore-revived");
+    let agent = Agent::start_in_memory(&[&configuration("")]);
+    let admin = token(&agent, json!({"Policies": [{"Name": "global-management"}]}));
+    let tokens = [admin, with_policy(&agent, "app", r#"key "a" { policy = "read" }"#)];
+    let backup = save(&agent, &scratch, "backup");
+    for (accessor, _) in &tokens {
+        manage(&agent, "DELETE", &format!("/v1/acl/token/{accessor}"), Value::Null);
+    }
+    let steps: [(_, &[&str], _); 3] =
+        [("restore", &["-revive-tokens", &backup], true), ("rollback", &[], false), ("restore", &[&backup], false)];
+    for (command, arguments, are_valid) in steps {
+        snapshot(&agent, command, arguments);
+        assert_eq!(tokens.each_ref().map(|token| works(&agent, token)), [are_valid; 2], "{command} {arguments:?}");
+    }
+}
+
+#[test]
+fn what_a_different_cluster_grants_to_everybody_goes_with_the_rollback() {
+    const ANONYMOUS: &str = "/v1/acl/token/00000000-0000-0000-0000-000000000002";
+    let scratch = Scratch::new("restore-anonymous");
+    let [staging, production] = [(); 2].map(|()| Agent::start_in_memory(&[&configuration("")]));
+    let open = |description| json!({"Description": description, "Policies": [{"Name": "global-management"}]});
+    manage(&staging, "PUT", ANONYMOUS, open("open"));
+    snapshot(&production, "restore", &["-force", &save(&staging, &scratch, "staging")]);
+    manage(&production, "PUT", ANONYMOUS, open("edited"));
+    snapshot(&production, "rollback", &[]);
+    assert_eq!(ask(&production, "anonymous", "GET", "/v1/acl/tokens", "").0, 403);
 }
 
 #[test]

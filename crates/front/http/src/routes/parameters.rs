@@ -253,7 +253,10 @@ const REVIVE_TOKENS: Parameter =
     flag("revive-tokens", "Brings back tokens that were deleted since, and takes back updates of tokens.");
 
 pub(super) const RESTORE: &[Parameter] = &[
-    flag("force", "Restores a different cluster's snapshot, although this one has data."),
+    flag(
+        "force",
+        "Restores a different cluster's snapshot, although this one has data; or its own, although the disks have no room for a rollback.",
+    ),
     REVIVE_TOKENS,
     flag("report", "Answers with what has changed."),
 ];

@@ -24,7 +24,8 @@ pub(crate) struct ReplaceFlags {
 
 #[derive(Debug, Args)]
 pub(crate) struct RestoreFlags {
-    /// Restore a different cluster's snapshot, although this cluster has data.
+    /// Restore a different cluster's snapshot, although this cluster has data; or its own, although the disks have no
+    /// room for a rollback.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) force: Option<bool>,
     #[command(flatten)]

@@ -4,12 +4,13 @@ mod compare;
 
 use quorate_acl::{Access, Authorizer, DefaultPolicy, Resource};
 use quorate_state::{
-    Author, Changes, Command, Index, Operation, Policy, Replaced, Replacement, Response, RestoreSource, RestoreStep,
-    State, Token,
+    Author, Changes, Command, Format, Index, Operation, Policy, Record, Replaced, Replacement, Response, RestoreSource,
+    RestoreStep, State, Token,
 };
 use uuid::Uuid;
 
 pub use self::compare::{Difference, Names};
+use crate::codec::encode_record;
 use crate::error::Refusal;
 
 /// Asks to replace the state.
@@ -36,7 +37,7 @@ pub enum Source {
 /// What the operator has chosen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RestoreOptions {
-    /// Whether a different cluster's snapshot may replace data.
+    /// Whether a different cluster's snapshot may replace data, or its own although the disk can't keep that.
     pub is_forced: bool,
     /// Whether tokens come back as they were, although they were deleted or updated.
     pub revives_tokens: bool,
@@ -66,14 +67,19 @@ pub struct RestorePlan {
     pub deleted_tokens: Names,
 }
 
+/// A command that replaces the state, and its effects.
+pub struct Planned {
+    pub operation: Operation,
+    pub plan: RestorePlan,
+    /// What the new state takes on disk, without its history.
+    pub data_bytes: u64,
+    /// What the states take that are kept beside it.
+    pub kept_bytes: u64,
+}
+
 impl RestoreRequest {
     /// Works out the command for a cluster with this id, and what it would change. This may take long.
-    pub fn plan(
-        &self,
-        state: &State,
-        cluster: Option<Uuid>,
-        author: Author,
-    ) -> Result<(Operation, RestorePlan), Refusal> {
+    pub fn plan(&self, state: &State, cluster: Option<Uuid>, author: Author) -> Result<Planned, Refusal> {
         let kept = Vec::from_iter(state.kept_states().iter().map(|kept| kept.replaced));
         let mut plan = RestorePlan { cluster, kept, ..RestorePlan::default() };
         let (source, saved) = match self.source {
@@ -99,19 +105,30 @@ impl RestoreRequest {
             return Err(refusal.into());
         }
         let is_kept = |replaced: &Replaced| after.kept_states().iter().any(|kept| kept.replaced == *replaced);
-        plan.dropped = plan.kept.iter().copied().find(|replaced| !is_kept(replaced));
+        plan.dropped = plan.kept.iter().copied().find(|replaced| !is_kept(replaced) && plan.source != Some(*replaced));
         plan.differences = compare::differences(state, &after);
         if let Some(saved) = saved {
             plan.kept_tokens = tokens_only_in(&after, saved);
             plan.deleted_tokens = tokens_only_in(saved, &after);
         }
-        Ok((operation, plan))
+        let data_bytes = stored_bytes(&after, after.format());
+        let kept_bytes = after.kept_states().iter().map(|kept| stored_bytes(&kept.state, after.format())).sum();
+        Ok(Planned { operation, plan, data_bytes, kept_bytes })
     }
 
     /// Whether to carry out a plan.
     pub fn accepts(&self, plan: &RestorePlan) -> bool {
         !self.options.is_dry_run && (self.options.is_forced || !plan.needs_force)
     }
+}
+
+fn stored_bytes(state: &State, format: Format) -> u64 {
+    let mut bytes = Vec::new();
+    let length = |record| {
+        bytes.clear();
+        encode_record(&record, format, &mut bytes).map_or(0, |()| bytes.len() as u64)
+    };
+    state.own_records().filter(|record| !matches!(record, Record::History(_))).map(length).sum()
 }
 
 /// Every token of an agent lets it read a node at least, if only to answer DNS. Those of operators and of replication

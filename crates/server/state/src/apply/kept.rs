@@ -8,9 +8,10 @@ use crate::{Replaced, State};
 
 /// How long a state is kept: a week. Like the next, it is part of the format.
 const AGE_MS_MAX: u64 = 7 * 24 * 3_600_000;
-/// Each takes as much memory and disk as it did in use. With three, restores that are repeated by mistake push out only
-/// each other, even if there was one earlier in the week.
+/// Each takes as much memory and disk as it did in use.
 const STATES_MAX: usize = 3;
+/// Restores within an hour are a series, as when a script retries. A state between two of those has few writes.
+const SERIES_MS: u64 = 3_600_000;
 
 /// A state that a restore or a rollback has replaced.
 #[derive(Clone, Debug, PartialEq)]
@@ -32,7 +33,8 @@ impl State {
         &self.kept
     }
 
-    /// Keeps the data of a state that this one replaces. If there is no room, the one goes that had the fewest writes.
+    /// Keeps the data of a state that this one replaces. If there is no room, the oldest goes, unless the next is of the
+    /// same series and had fewer writes. The last two always stay.
     pub(crate) fn keep(&mut self, replaced: Replaced, old: Self) {
         let Self {
             header,
@@ -74,10 +76,12 @@ impl State {
             service_ca,
             ..Self::new()
         };
-        if self.kept.len() >= STATES_MAX {
+        if let [oldest, next, ..] = &self.kept[..]
+            && self.kept.len() >= STATES_MAX
+        {
+            let is_series = next.state.clock_ms().saturating_sub(oldest.state.clock_ms()) < SERIES_MS;
             let writes = |kept: &KeptState| kept.state.index().saturating_sub(kept.state.restored());
-            let fewest = self.kept.iter().map(|kept| (writes(kept), kept.replaced.index)).min();
-            self.kept.retain(|kept| fewest.is_none_or(|(_, index)| index != kept.replaced.index));
+            self.kept.remove((is_series && writes(next) < writes(oldest)).into());
         }
         self.kept.push(Arc::new(KeptState { replaced, state }));
     }

@@ -114,6 +114,8 @@ impl State {
         self.swap_in(restored, replacement.revives_tokens, effects);
         self.delay_locks_of(&old);
         self.kept.clone_from(&old.kept);
+        // A state that is in use again needs no copy, so a rollback takes no room.
+        self.kept.retain(|kept| replacement.source != RestoreSource::Kept(kept.replaced.index));
         self.keep(Replaced { index: effects.index, time_ms: effects.wall_ms }, old);
         Ok(())
     }

@@ -47,11 +47,13 @@ impl State {
         let acl = Arc::make_mut(&mut restored.acl);
         acl.deleted = self.acl.deleted.clone();
         for token in saved.tokens.values().filter(|token| self.token_by_secret(&token.secret.digest()).is_none()) {
-            if replacement.revives_tokens {
-                acl.deleted.remove(token);
-            } else if token.accessor != ANONYMOUS_TOKEN && (only_deletions || acl.deleted.contains(token)) {
+            if token.accessor == ANONYMOUS_TOKEN || !(only_deletions || acl.deleted.contains(token)) {
+                continue;
+            }
+            // A revived token is remembered too, so that it is deleted again after a rollback.
+            acl.deleted.add(token, index);
+            if !replacement.revives_tokens {
                 acl.remove(&AclId::Token(token.accessor));
-                acl.deleted.add(token, index);
             }
         }
     }
@@ -63,8 +65,13 @@ impl State {
         acl.bootstrapped = acl.bootstrapped.or(self.acl.bootstrapped);
         let is_foreign = matches!(replacement.source, RestoreSource::Staged { is_own: false, .. });
         let was_imported = |accessor: &Uuid| self.acl.imported.get(accessor).is_some();
-        let is_imported = |accessor: &&Uuid| was_imported(accessor) || is_foreign && self.token(**accessor).is_none();
-        for accessor in Vec::from_iter(acl.tokens.keys().filter(is_imported).copied()) {
+        let is_rollback = matches!(replacement.source, RestoreSource::Kept(_));
+        let is_imported = |token: &&Arc<Token>| match is_foreign {
+            true if self.token(token.accessor).is_none_or(|now| now.grants != token.grants) => true,
+            // A kept state has its own marks.
+            _ => !is_rollback && was_imported(&token.accessor),
+        };
+        for accessor in Vec::from_iter(acl.tokens.values().filter(is_imported).map(|token| token.accessor)) {
             acl.imported.insert(accessor, ());
         }
 
@@ -73,13 +80,20 @@ impl State {
             let roles = token.grants.roles.iter().filter_map(|link| self.role(link.id));
             std::iter::once(&token.grants).chain(roles.map(|role| &role.grants)).any(|it| gives_access(it, &policies))
         };
-        let lacking = self.tokens().filter(|it| acl.tokens.get(&it.accessor).is_none() && !was_imported(&it.accessor));
+        // A rollback takes back what the restore has granted, whatever was done to those tokens since.
+        let came_with_restore = |token: &Token| {
+            let is_imported = was_imported(&token.accessor) && acl.imported.get(&token.accessor).is_none();
+            is_rollback
+                && (is_imported || self.acl.deleted.contains(token) && acl.tokens.get(&token.accessor).is_none())
+        };
+        let own = || self.tokens().filter(|token| !came_with_restore(token));
+        let lacking = own().filter(|it| acl.tokens.get(&it.accessor).is_none() && !was_imported(&it.accessor));
         let lacking = Vec::from_iter(lacking.filter(is_access).map(|token| token.accessor));
         // These stay as they are now, even if the archive has them. An update may have taken permissions away.
         let was_updated = |now: &&Arc<Token>| {
             acl.tokens.get(&now.accessor).is_some_and(|saved| saved.stamp.modified < now.stamp.modified)
         };
-        let updated = self.tokens().filter(|_| !is_foreign && !replacement.revives_tokens).filter(was_updated);
+        let updated = own().filter(|_| !is_foreign && !replacement.revives_tokens).filter(was_updated);
         let updated = Vec::from_iter(updated.map(|token| token.accessor));
         let of_nodes = self.roster.iter().flat_map(|roster| roster.nodes.values().map(|node| node.id));
         let of_author = if let Author::Token(accessor) = author { Some(accessor) } else { None };
