@@ -187,7 +187,8 @@ impl Job {
         let mut command = self.script.command(stdin);
         command.env("CONSUL_LOCK_HELD", "true").env("QUORATE_FENCING_TOKEN", lease.fencing_token.to_string());
         let guard = Arc::new(Guard::with_daemons());
-        let lost = holding.lost(lease, self.retries, |deadline| guard.kill_at(deadline.into_std()));
+        let lost =
+            holding.lost(lease, self.retries, |deadline| guard.kill_after(deadline - tokio::time::Instant::now()));
         match Running::start(command, Some(&guard)) {
             Ok(child) => self.supervise(child, lost, shutdown).await,
             Err(error) => Ended { cause: Cause::Itself, problem: Some(format!("Error starting handler: {error}")) },

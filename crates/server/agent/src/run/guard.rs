@@ -21,7 +21,7 @@ use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
 use rustix::net::sockopt::{Timeout, set_socket_timeout};
@@ -88,9 +88,9 @@ impl Guard {
         self.state.lock().or_abort().mark.clone()
     }
 
-    /// Has the scripts killed at this time, unless this is called again before. That works while this process is frozen.
-    pub fn kill_at(&self, deadline: Instant) {
-        let left_ms = deadline.saturating_duration_since(Instant::now()).as_millis().max(1);
+    /// Has the scripts killed after this time, unless this is called again before. That works while this process is frozen.
+    pub fn kill_after(&self, time: Duration) {
+        let left_ms = time.as_millis().max(1);
         self.state.lock().or_abort().send(&format!("!{left_ms}\n"));
     }
 
