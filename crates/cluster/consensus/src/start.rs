@@ -286,6 +286,8 @@ fn raft_config(config: &Config) -> Result<openraft::Config, StartError> {
         // Only openraft's feature `runtime-stats` would use this, and it is off.
         log_stage_capacity: Some(1),
         enable_pre_vote: Some(true),
+        // A new connection can't tell that a follower has lost entries. That one then catches up, as with a new leader.
+        allow_log_reversion: Some(true),
         // A leader that restarts becomes a follower. Its disk may have lost entries that it had sent, and it must not
         // write different ones in the same term.
         enable_leader_restore: Some(false),

@@ -163,6 +163,24 @@ async fn a_server_whose_disk_was_replaced_is_noticed_and_can_be_added_again() {
     load.end(&cluster).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn an_old_copy_of_a_server_at_a_new_address_does_the_leader_no_harm() {
+    let mut cluster = Cluster::formed(3, |_| {}).await;
+    let load = Load::start(&cluster);
+    let leader = cluster.leader().await;
+    let moved = (leader + 1) % 3;
+    let id = cluster.ids[moved];
+    let copy = cluster.disks[moved].copy();
+    load.run(ms(500)).await;
+    cluster.kill(moved).await;
+    cluster.disks[moved] = copy;
+    change(&cluster, MembershipChange::Update(id, Member { address: "elsewhere".into(), ..member(id) })).await;
+    cluster.restart(moved).await;
+    load.run(ms(1000)).await;
+    assert_eq!(cluster.leader().await, leader);
+    load.end(&cluster).await;
+}
+
 fn settings(cluster: &Cluster, position: usize) -> Config {
     config(cluster.ids[position])
 }
