@@ -95,6 +95,9 @@ impl Shared {
         if self.is_from_itself(&answer) {
             return Err(JoinProblem::Itself);
         }
+        if is_join {
+            self.check_is_sole_holder(&answer)?;
+        }
         let sample = Previewed::sample(&answer);
         self.with_pool(|pool, now| {
             self.owner.admit_pool(&sample, &mut pool.members())?;

@@ -252,6 +252,21 @@ async fn a_clone_that_has_met_the_original_never_takes_its_place() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_clone_does_not_get_in_through_its_original() {
+    let network = MemoryNetwork::new(8);
+    let first = tagged(&network, 1, ID_TAG, "a");
+    let [mut original, mut clone] = [2, 3].map(|number| Machine::new(&network, number));
+    start_with_id(&mut original, "original", "b");
+    original.gossip().join(first.address()).await.unwrap();
+    start_with_id(&mut clone, "original", "b");
+    clone.gossip().join(original.address()).await.unwrap_err();
+    assert_eq!(clone.count(Status::Alive), 1);
+    original.crash();
+    wait("the original is missed", || first.count(Status::Failed) == 1).await;
+    clone.gossip().join(first.address()).await.unwrap_err();
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_member_that_has_moved_is_no_clone_whoever_has_its_old_address() {
     let network = MemoryNetwork::new(8);
     let first = tagged(&network, 1, ID_TAG, "a");
