@@ -2,7 +2,7 @@
 //!
 //! All programs on a host share one address. If blocking queries counted against its limit, a few hundred would lock
 //! out the heartbeats of all the others. So a connection moves to a far larger allowance when its request begins to
-//! wait. It stays there, since its client will wait again.
+//! wait, or turns out to be slow, as on a frozen disk. It stays there, since its client will wait again.
 //!
 //! **Invariant:** neither waiting nor idle connections can take all places, of an address or of the server.
 

@@ -221,3 +221,32 @@ async fn idle_connections_leave_room_for_short_requests() {
         leaked.push(client);
     }
 }
+
+#[tokio::test]
+async fn writes_that_hang_on_the_disk_leave_room_for_short_requests() {
+    let disk = quorate_fakes::FaultyDisk::new(1 << 30);
+    let terms = Terms { limits: Limits { connections_per_client_max: 2, ..Limits::default() }, ..Terms::default() };
+    let running = support::start_on_host(settings(), terms, 1 << 20, disk.host()).await;
+    let (thaw, frozen) = std::sync::mpsc::channel::<()>();
+    let frozen = std::sync::Mutex::new(frozen);
+    disk.set_hook(move |operation, _| {
+        if operation == quorate_fakes::Operation::Sync {
+            _ = frozen.lock().unwrap().recv();
+        }
+        Ok(())
+    });
+    let mut writers = [Client::connect(running.address).await, Client::connect(running.address).await];
+    for writer in &mut writers {
+        writer.send("PUT /v1/kv/a", &[], b"1").await;
+    }
+    loop {
+        let mut neighbour = Client::connect(running.address).await;
+        neighbour.send("GET /v1/status/peers", &[], b"").await;
+        let answer = neighbour.try_answer(false).await;
+        assert!(writers[0].is_quiet(Duration::from_millis(20)).await, "the neighbour had to wait for the write");
+        if answer.is_some_and(|answer| answer.status == "200 OK") {
+            break;
+        }
+    }
+    drop(thaw);
+}

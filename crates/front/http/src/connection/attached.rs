@@ -60,6 +60,9 @@ const HEAD_BYTES_FLOOR: usize = 8 << 10;
 /// hyper up costs half a request; one that asks less often holds no buffers in between.
 const LOOK: Duration = Duration::from_millis(100);
 
+/// A request that takes this long counts as one that waits.
+const SLOW: Duration = Duration::from_millis(300);
+
 /// How late an expired timeout may be noticed on a connection that stays with hyper, as a fraction of the shortest
 /// one.
 pub(super) const LOOKS_IN_TIMEOUT: u32 = 4;
@@ -106,6 +109,10 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, place: &Arc<Place>) ->
             () = tokio::time::sleep(look) => {
                 if timers.is_over(&traffic, &server.settings) || timers.has_slow_head() && !place.move_back() {
                     return None;
+                }
+                if traffic.is_servers_turn() && timers.since.elapsed() >= SLOW {
+                    // If there is no room, it stays where it is.
+                    place.move_to_waiting();
                 }
                 // It was already quiet at the last check.
                 if !timers.is_fresh && traffic.is_between_requests() {
@@ -275,6 +282,7 @@ impl Timers {
             Waiting::Request => settings.idle_timeout,
             Waiting::Head => settings.head_timeout,
             Waiting::Client { .. } => settings.stall_timeout,
+            Waiting::Handler if traffic.has_ended() => settings.stall_timeout,
             // Handlers have limits of their own.
             Waiting::Handler => return false,
         };

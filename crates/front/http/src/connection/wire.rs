@@ -39,6 +39,8 @@ pub(super) struct Traffic {
     /// Whether hyper has written something and not yet flushed it.
     unflushed: AtomicBool,
     handling: AtomicBool,
+    /// Whether a request, with its body, has arrived only in part.
+    is_arriving: AtomicBool,
     /// Whether the client has closed its sending side.
     ended: AtomicBool,
     /// Whether the request waits inside hyper for an answer that may take minutes.
@@ -110,6 +112,16 @@ impl Traffic {
         self.ended.load(Ordering::Relaxed) && self.waits_long.load(Ordering::Relaxed)
     }
 
+    /// Whether the client has closed its sending side. It may be gone, or wait for its answer as `nc` does.
+    pub(super) fn has_ended(&self) -> bool {
+        self.ended.load(Ordering::Relaxed)
+    }
+
+    /// Whether the client has sent a whole request, and only the server is at work.
+    pub(super) fn is_servers_turn(&self) -> bool {
+        self.waiting() == Waiting::Handler && !self.is_arriving.load(Ordering::Relaxed)
+    }
+
     /// The parked answer, if the connection can leave hyper now.
     pub(super) fn take_parked(&self) -> Option<Answer> {
         if self.unflushed.load(Ordering::Relaxed) || !self.handling.load(Ordering::Relaxed) {
@@ -159,6 +171,7 @@ impl AsyncRead for Wire {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         ready!(self.poll_escaped(cx, buffer))?;
         self.traffic.reads.fetch_add(1, Ordering::Relaxed);
+        self.traffic.is_arriving.store(!self.lines.is_between_requests(), Ordering::Relaxed);
         Poll::Ready(Ok(()))
     }
 }
