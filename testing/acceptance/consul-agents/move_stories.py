@@ -52,6 +52,8 @@ class Cluster:
         cases = " ".join(f"{server.name}) kill -9 {server.process.pid};;" for server in self.old)
         stop = f"case $MIGRATE_NODE in {cases} esac"
         assert "-accept-loss=restarts" in self.server.migrate("switch", f"-stop-command={stop}").stdout
+        assert "nothing shows that the server is locked out" in self.server.migrate("switch", '-stop-command=: "$MIGRATE_LOCK_OUT"').stdout
+        self.until_migrate("check")
         self.migrate("switch", f'-stop-command=sh -c "$MIGRATE_LOCK_OUT" && {stop}')
         for server in self.old:
             server.process.wait()

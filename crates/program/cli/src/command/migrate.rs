@@ -101,7 +101,7 @@ async fn abort(flags: &MigrateFlags) -> Result<(), Failure> {
     match Run::new(&servers, Options { timeout: Duration::ZERO, accepted: Accepted::NONE }).abort().await? {
         Phase::Consul => print(
             "The cluster uses Consul's servers. Start those that were stopped, with their data. \
-             If they were locked out, delete raft/peers.json there first.",
+             First delete raft/peers.json on each that was locked out, also if it still runs.",
         ),
         _ if was_moving_back => print("The cluster uses Quorate's servers. Stop Consul's: they may have an old copy."),
         _ => Err(Failure::new(

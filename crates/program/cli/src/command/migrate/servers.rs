@@ -13,7 +13,7 @@ use quorate_protocol::migration::{Advance, Depth, FINISHED, Finding, HOLD_MS_MAX
 use quorate_state::Record;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::stop::StopCommand;
 use super::text;
@@ -27,6 +27,10 @@ const ROUTE: &str = "/v1/operator/migration";
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a server may take to show its settings.
 const SETTINGS_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often a server that neither answers nor refuses is asked again, with which pause, and for how long at most.
+const REEXAMINATIONS_MAX: usize = 5;
+const REEXAMINATION_PAUSE: Duration = Duration::from_millis(20);
+const FAILED_START_TIME: Duration = Duration::from_secs(2);
 /// How long a request that moves the whole state may take.
 pub(super) const COPY_TIMEOUT: Duration = Duration::from_millis(HOLD_MS_MAX);
 
@@ -164,7 +168,17 @@ impl Cluster for Servers {
         let server = server.to_string();
         let depth = json!(depth);
         let parameters = [("server", server.as_str()), ("depth", depth.as_str().unwrap_or_default())];
-        self.get(&format!("{ROUTE}/consul"), &parameters, &format!("examining {server}")).await
+        let (path, purpose) = (format!("{ROUTE}/consul"), format!("examining {server}"));
+        let began = Instant::now();
+        let mut finding = self.get(&path, &parameters, &purpose).await?;
+        // A server that is locked out opens its port before it exits, each time that a supervisor starts it.
+        for _ in 0..REEXAMINATIONS_MAX {
+            if matches!(finding, Finding::Unknown(_)) && began.elapsed() < FAILED_START_TIME {
+                sleep(REEXAMINATION_PAUSE).await;
+                finding = self.get(&path, &parameters, &purpose).await?;
+            }
+        }
+        Ok(finding)
     }
 
     async fn settings(&self, overview: &Overview) -> BTreeMap<String, Value> {
