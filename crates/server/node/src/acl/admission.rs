@@ -43,6 +43,8 @@ impl Acl {
                 return unlimited();
             }
             CheckedBy::Agent | CheckedBy::AgentOrServer | CheckedBy::RemoteServer => self.permissions(caller).await?,
+            // Forwarding it would save the wrong state. The token is still checked against the right one.
+            CheckedBy::Server(_) if self.saves_lost_writes(body) => self.permissions(caller).await?,
             CheckedBy::Server(consistency) => {
                 self.role.ready(consistency, wait).await?;
                 self.permissions_in_state(caller).await?
@@ -55,6 +57,12 @@ impl Acl {
         };
         self.check(&permissions, body.rules().need)?;
         Ok(permissions)
+    }
+
+    /// Whether a request is for the state of this server, which has writes that the cluster lacks.
+    fn saves_lost_writes(&self, body: &Body) -> bool {
+        matches!(body, Body::Save(Consistency::Stale(_)))
+            && self.role.server().is_some_and(|server| server.consensus.has_diverged())
     }
 
     /// Makes sure that this server leads, and gives it a moment to set the ACL system up.
