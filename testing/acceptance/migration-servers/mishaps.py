@@ -150,6 +150,8 @@ def a_host_misses_the_switch_and_the_finish_and_consul_comes_back(stage: Stage, 
     stage.await_ready()
     stage.follow("Switch")
     stories.the_migration_is_finished(stage, None)
+    for server in stage.consul:
+        (server.data / "raft/peers.json").unlink()
     stage.start_consul()
     stage.expect("status", 2, "WARNING: Consul runs on s")
     # Nothing but the file leads the host to Quorate's servers.
