@@ -46,6 +46,7 @@ mod recovery;
 mod registration;
 mod reload;
 mod remote_exec;
+mod routes;
 mod self_signed;
 mod side_thread;
 mod signals;

@@ -1,11 +1,11 @@
-"""What applications see, through a real pool and a real proxy. HAProxy has the configurations of the manual."""
+"""What applications see without a route, through a real pool and a real proxy."""
 
 import contextlib
+import pathlib
 import subprocess
 import time
 from collections.abc import Iterator
 
-import manual
 import pymysql
 from databases import Database, wait
 from lib.network import split
@@ -25,10 +25,10 @@ def begin_with_account(stage: Stage, **failover) -> None:
 
 
 @contextlib.contextmanager
-def haproxy(stage: Stage, containing: str) -> Iterator[None]:
+def haproxy(stage: Stage, name: str) -> Iterator[None]:
     """In the stage, the second host has both replicas."""
     file = stage.directory / "haproxy.cfg"
-    text = manual.example("haproxy", containing)
+    text = (pathlib.Path(__file__).parent / f"haproxy/{name}.cfg").read_text()
     file.write_text(text.replace("db2:3306", stage.databases[1].key).replace("db3:3306", stage.databases[2].key))
     proxy = subprocess.Popen([*DIE_WITH_PARENT, "haproxy", "-f", file, "-db"], stderr=(stage.directory / "haproxy.log").open("w"))
     try:
@@ -41,11 +41,11 @@ def haproxy(stage: Stage, containing: str) -> Iterator[None]:
         proxy.wait()
 
 
-def reached(port: int) -> set[int]:
+def reached(port: int, host: str = "127.0.0.1") -> set[int]:
     """The servers at which a few connections through the proxy arrive."""
     ports = set()
     for _ in range(4):
-        with contextlib.suppress(pymysql.Error), pymysql.connect(host="127.0.0.1", port=port, user="pooled") as session:
+        with contextlib.suppress(pymysql.Error), pymysql.connect(host=host, port=port, user="pooled") as session:
             cursor = session.cursor()
             cursor.execute("SELECT @@port")
             ports.add(cursor.fetchone()[0])
@@ -71,10 +71,10 @@ def pool_without_proxy(stage: Stage, first: Database, second: Database, _: Datab
     stage.count(pool_follows(stage, Pool(stage, address), first, second))
 
 
-def pool_behind_haproxy(stage: Stage, containing: str) -> None:
+def pool_behind_haproxy(stage: Stage, name: str) -> None:
     first, second, third = stage.databases
     begin_with_account(stage)
-    with haproxy(stage, containing):
+    with haproxy(stage, name):
         wait(lambda: [reached(PRIMARY_PORT), reached(REPLICA_PORT)] == [{first.port}, {second.port, third.port}], "HAProxy is ready")
         last = pool_follows(stage, Pool(stage, lambda: ("127.0.0.1", PRIMARY_PORT)), first, second)
         wait(lambda: reached(REPLICA_PORT) == {first.port, third.port} - {last.port}, "readers get the replica")
@@ -83,14 +83,14 @@ def pool_behind_haproxy(stage: Stage, containing: str) -> None:
 
 @scenario()
 def haproxy_with_health_checks(stage: Stage, *_: Database) -> None:
-    pool_behind_haproxy(stage, "primary-check")
+    pool_behind_haproxy(stage, "checks")
 
 
 @scenario()
 def haproxy_with_quorate_server_cut_off(stage: Stage, old: Database, *_: Database) -> None:
     """That one still names the old primary. It must not be asked, or HAProxy would end all sessions again and again."""
     begin_with_account(stage)
-    with haproxy(stage, "primary-check"):
+    with haproxy(stage, "checks"):
         wait(lambda: reached(PRIMARY_PORT) == {old.port}, "HAProxy is ready")
         stale = next(node for node in stage.nodes[:-1] if not node.leads())
         stage.network.set_faults(split({stale.name}, {node.name for node in stage.nodes} - {stale.name}))
@@ -104,7 +104,7 @@ def haproxy_with_quorate_server_cut_off(stage: Stage, old: Database, *_: Databas
 
 @scenario()
 def haproxy_with_dns(stage: Stage, *_: Database) -> None:
-    pool_behind_haproxy(stage, "server-template")
+    pool_behind_haproxy(stage, "dns")
 
 
 @scenario()

@@ -20,6 +20,7 @@ import traceback
 import applications  # noqa: F401
 import commands  # noqa: F401
 import fencing  # noqa: F401
+import local_ports  # noqa: F401
 import losses  # noqa: F401
 import obstacles  # noqa: F401
 import partitions  # noqa: F401
@@ -51,7 +52,7 @@ CORE = [
 CORE += [
     "kill", "freeze", "full-disk", "kill-with-leader", "leader-dies-in-hook", "graceful-takeovers", "old-primary-returns",
     "semi-sync", "chain-loses-middle", "quorate-cut-off", "both-crash-and-replica-returns-first", "gap-in-second-domain",
-    "planned-changes", "votes-and-acknowledgements",
+    "planned-changes", "votes-and-acknowledgements", "route-follows", "route-leaves-frozen-primary", "route-outlasts-quorum",
 ] * IS_MARIADB  # fmt: skip
 
 

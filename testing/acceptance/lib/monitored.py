@@ -60,6 +60,7 @@ def server(directory: pathlib.Path) -> Iterator[Server]:
         limits {{ request_limits {{ mode = "enforcing", write_rate = 1000 }} }}
         retry_join_wan = ["127.0.0.1:{wan_port}"]
         failover {{ seeds = ["127.0.0.1:{free_port()}"], database {{ user = "quorate" }} }}
+        failover {{ routes = [{{ cluster = "shop", primary_port = {free_port()} }}] }}
     """
     with contextlib.ExitStack() as stack:
         for name, settings in (("dc2", f"ports {{ serf_wan = {wan_port} }}"), ("dc1", features)):

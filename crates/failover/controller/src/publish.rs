@@ -15,8 +15,10 @@ use crate::settings::Settings;
 
 /// Marks our nodes in the catalog. Consul's web UI shows this key, too.
 const SOURCE: (&str, &str) = ("external-source", "quorate-failover");
-const PRIMARY: &str = "primary";
-const REPLICA: &str = "replica";
+pub(crate) const PRIMARY: &str = "primary";
+pub(crate) const REPLICA: &str = "replica";
+/// A primary's service has this key in its metadata while it is being replaced.
+pub(crate) const SWITCHING: &str = "switching";
 /// The most nodes that one log entry changes. The others follow with the next.
 const NODES_MAX: usize = 100;
 /// How long a promotion waits for the addresses of its primary. Without them, two of the keys are empty.
@@ -95,7 +97,8 @@ pub(crate) fn catalog_steps(picture: &Picture, state: &State, settings: &Setting
         let name = node_name(key, settings);
         let before = listed.remove(&*name);
         let Some(service) = service(&name, key, listing, before, picture, settings) else { continue };
-        let is_new = before.is_none_or(|it| it.tags != service.tags || it.address != service.address);
+        let is_new =
+            before.is_none_or(|it| it.tags != service.tags || it.address != service.address || it.meta != service.meta);
         // A node that somebody else has registered under this name is left alone.
         if is_new && state.node(&name).is_none_or(|node| is_ours(node)) {
             changes.push((!listing.is_primary && !before.is_some_and(is_primary), registration(key, service)));
@@ -116,15 +119,20 @@ pub(crate) fn listing(key: &InstanceKey, state: &State, settings: &Settings) -> 
     })
 }
 
+/// The metadata of our nodes.
+pub(crate) fn source_meta() -> BTreeMap<String, String> {
+    BTreeMap::from([(SOURCE.0.to_owned(), SOURCE.1.to_owned())])
+}
+
 fn is_ours(node: &Node) -> bool {
     node.meta.get(SOURCE.0).is_some_and(|source| source == SOURCE.1)
 }
 
-fn is_primary(service: &Service) -> bool {
+pub(crate) fn is_primary(service: &Service) -> bool {
     has_role(service, PRIMARY)
 }
 
-fn has_role(service: &Service, role: &str) -> bool {
+pub(crate) fn has_role(service: &Service, role: &str) -> bool {
     service.tags.iter().any(|tag| tag.split_once('.').is_some_and(|(first, _)| first == role))
 }
 
@@ -152,6 +160,9 @@ fn service(
     let tags = separators.chars().flat_map(|it| roles.into_iter().flatten().map(move |role| tag(role, it, cluster)));
     // For a host name, DNS could only answer with a CNAME. An observer on the database's own host may see a loopback address.
     let address = server.address.iter().flat_map(|last| &last.addresses).find(|address| !address.is_loopback());
+    let recovery = picture.registry.active_recovery(cluster.id);
+    let is_switching = listing.is_primary && recovery.is_some_and(|it| it.failed == *key && it.is_switching());
+    let meta = [SOURCE].into_iter().chain(is_switching.then_some((SWITCHING, "true")));
     Some(Service {
         node: name.to_owned(),
         id: settings.service.clone(),
@@ -159,18 +170,14 @@ fn service(
         tags: tags.collect(),
         address: address.map(ToString::to_string).or(before.map(|it| it.address.clone())).unwrap_or_default(),
         port: key.port().into(),
-        meta: BTreeMap::from([(SOURCE.0.to_owned(), SOURCE.1.to_owned())]),
+        meta: meta.map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
         ..Service::default()
     })
 }
 
 fn registration(key: &InstanceKey, service: Service) -> Vec<TxnOperation> {
-    let node = Node {
-        name: service.node.clone(),
-        address: key.host().to_owned(),
-        meta: service.meta.clone(),
-        ..Node::default()
-    };
+    let node =
+        Node { name: service.node.clone(), address: key.host().to_owned(), meta: source_meta(), ..Node::default() };
     vec![TxnOperation::Node(CatalogVerb::Set, node.into()), TxnOperation::Service(CatalogVerb::Set, service.into())]
 }
 

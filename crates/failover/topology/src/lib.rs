@@ -70,7 +70,7 @@ pub use rebuild::{RebuildPlan, Surplus, due_rebuilds, plan_rebuild};
 pub use recovery::{Acknowledgement, Fate, HookKind, Kind, Member, Recovery};
 pub use registry::{
     AuditEntry, Cluster, ClusterId, DocumentError, Hold, LOST_IN_RECOVERY, Locality, Rebuild, Refused, Registry,
-    Server, Standing,
+    Server, Standing, check_alias_text,
 };
 pub use review::{Review, review};
 pub use sighting::{Sighting, Verdict};

@@ -315,6 +315,17 @@ impl Recovery {
         self.ended_ms.is_some() && self.failure.is_none() && self.successor.is_some()
     }
 
+    /// Whether its cluster's primary takes no more writes, and its successor is not yet published.
+    pub fn is_switching(&self) -> bool {
+        let is_past_hooks = match self.step {
+            Step::StopWrites | Step::CatchUp | Step::Survey | Step::Drain(_) | Step::Borrow { .. } => true,
+            Step::Fence | Step::Hook(HookKind::Fence, _) | Step::RevokeLeases | Step::Promote => true,
+            Step::Hook(..) | Step::Prepare | Step::Verify | Step::Repoint | Step::Restart => false,
+            Step::RollBack | Step::Reopen | Step::Done => false,
+        };
+        is_past_hooks && self.kind != Kind::Rehome && !self.is_promoted
+    }
+
     /// A name that no recovery of any other installation is likely to have.
     pub fn uid(&self) -> String {
         format!("{}:{}", self.started_ms, self.id)

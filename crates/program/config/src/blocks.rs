@@ -54,6 +54,10 @@ pub(crate) const ADDED_HEADER: &[Field] = &[key("name", Text), key("value", Text
 /// `failover.aliases = [{ }]`.
 pub(crate) const ALIAS: &[Field] = &[key("alias", Text), key("pattern", Text)];
 
+/// `failover.routes = [{ }]`.
+pub(crate) const ROUTE: &[Field] =
+    &[key("address", Text), key("cluster", Text), key("primary_port", Int), key("replica_port", Int)];
+
 /// `failover.hooks.KIND = [{ }]`.
 pub(crate) const HOOK: &[Field] =
     &[key("args", TEXTS), key("background", Bool), key("retries", Int), key("shell", Bool), key("timeout", Duration)];

@@ -55,7 +55,7 @@ pub use self::cluster::{ClusterSettings, PortsNeeded};
 pub use self::connect::ConnectSettings;
 pub use self::dns::DnsSettings;
 pub use self::entries::EntrySettings;
-pub use self::failover::{ApiSettings, ConsulSettings, FailoverSettings, LeaseSettings};
+pub use self::failover::{ApiSettings, ConsulSettings, FailoverSettings, LeaseSettings, RouteSettings};
 pub use self::federation::{FederationSettings, WanSettings};
 pub use self::gossip::GossipSettings;
 pub use self::grpc::GrpcSettings;
@@ -143,6 +143,8 @@ pub struct Settings {
     pub failover: Option<FailoverSettings>,
     /// The lease of the database beside this agent.
     pub lease: Option<LeaseSettings>,
+    /// The local ports that lead to database clusters.
+    pub routes: Vec<RouteSettings>,
     /// Services, checks and watches.
     pub definitions: Definitions,
     /// What the operator should know, one line each.
@@ -251,6 +253,7 @@ pub(super) fn resolve(
     let connect = resolver.connect();
     let coordinates = resolver.coordinates();
     let (failover, lease) = resolver.failover(http.tls.as_ref().filter(|_| resolver.has_certificate("tls.https")));
+    let routes = resolver.routes();
     let entries = resolver.entries(cluster.is_server, connect.is_enabled);
     let sidecars = resolver.sidecars();
     let grpc = resolver.grpc();
@@ -258,7 +261,7 @@ pub(super) fn resolve(
     let self_signed = resolver.self_signed();
     let openness = resolver.openness(&addresses, &federation);
     let is_clean = resolver.is_clean();
-    resolver.check_listeners(&addresses, &http, &dns, failover.as_ref());
+    resolver.check_listeners(&addresses, &http, &dns, failover.as_ref(), &routes);
     resolver.check_definitions(&definitions, &checks, purpose);
     if !is_clean {
         return Err(resolver.take_findings().into_error());
@@ -300,6 +303,7 @@ pub(super) fn resolve(
         process,
         failover,
         lease,
+        routes,
         definitions,
         warnings: resolver.take_findings().into_warnings()?,
     })

@@ -68,7 +68,7 @@ impl Acceptor {
         // An open connection must not keep an old identity's session cache alive.
         let admitted = async move { self.admit(&identity.service, &leaf?).await };
         let application = admitted.await.inspect_err(|_| socket::reset_on_close(&peer))?;
-        Ok(relay::run(application, peer, session.into(), &self.meter).await?)
+        Ok(relay::tls::run(application, peer, session.into(), &self.meter).await?)
     }
 
     async fn admit(&self, service: &str, peer: &Leaf) -> Result<Stream, Error> {

@@ -1,4 +1,5 @@
-//! `quorate connect proxy`: mutual TLS between any two TCP services. It is a client of an agent's HTTP API.
+//! `quorate connect proxy`: mutual TLS between any two TCP services. It is a client of an agent's HTTP API. An agent's
+//! ports for [`database`]s use the same sockets and relay, without TLS; the invariants below are not about them.
 //!
 //! `serve` keeps the `listeners` in line with the `config` and the `identity`. Each connection is a task:
 //! `inbound` or `upstream` sets it up, and `relay` moves its bytes. All of that runs on the caller's thread.
@@ -11,6 +12,7 @@
 
 mod agent;
 mod config;
+pub mod database;
 mod error;
 mod identity;
 mod inbound;

@@ -68,7 +68,7 @@ impl Listener {
         }
     }
 
-    fn bind_tcp(address: SocketAddr) -> io::Result<Self> {
+    pub(crate) fn bind_tcp(address: SocketAddr) -> io::Result<Self> {
         let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
         if address.is_ipv6() {
             socket.set_only_v6(false)?;

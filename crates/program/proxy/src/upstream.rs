@@ -41,7 +41,7 @@ impl Dialer {
 
     pub(crate) async fn serve(&self, application: Stream, identity: Arc<Identity>) -> Result<(), Error> {
         let (peer, session) = self.dial(identity).await.inspect_err(|_| socket::reset_on_close(&application))?;
-        Ok(relay::run(application, peer, session.into(), &self.meter).await?)
+        Ok(relay::tls::run(application, peer, session.into(), &self.meter).await?)
     }
 
     /// Nothing of the application has been sent yet, so trying a different instance is always safe.

@@ -40,6 +40,13 @@ pub(super) fn share_of_xds() -> usize {
     current_limit().map_or(CONNECTIONS_MAX, |limit| CONNECTIONS_MAX.min(limit / PART))
 }
 
+/// How many sockets the routes to databases may have.
+pub(super) fn share_of_routes() -> usize {
+    const SOCKETS_MAX: usize = 32_768;
+    const PART: usize = 4;
+    current_limit().map_or(SOCKETS_MAX, |limit| SOCKETS_MAX.min(limit / PART))
+}
+
 /// How many connections DNS may have, and how many pending queries to recursors.
 pub(super) fn share_of_dns() -> usize {
     dns_sockets_max(current_limit().unwrap_or(usize::MAX))

@@ -2,7 +2,7 @@
 //!
 //! Checks have one. Otherwise every write would wait when many checks are due together, or when a command is started,
 //! which blocks the thread until the kernel has loaded it. HTTP has one if `performance.http_thread` says so.
-//! Failover has one for its probes and hooks, and so has the lease of a database.
+//! Failover has one for its probes and hooks, and so have the lease of a database and the routes to databases.
 //!
 //! The thread starts with its first task, so that an agent without checks does not pay for its memory.
 //! [`SideThread::stop`] ends it with all its tasks, the commands of scripts included.

@@ -36,7 +36,7 @@ use super::watches::Watches;
 use super::{
     Askers, backups, banner, certificates, check_tls, cluster, config_entries, data_directory, events, exposure,
     failover, files, gossip_key, grpc, joining, last_seen, lease, listening, local, measure, open_files, peers_file,
-    preflight, reload, self_signed, telemetry,
+    preflight, reload, routes, self_signed, telemetry,
 };
 use crate::BUILD;
 use crate::logging::Log;
@@ -65,6 +65,7 @@ pub(super) struct Running {
     grpc: Option<grpc::Running>,
     failover: Option<failover::Running>,
     lease_thread: Option<Arc<SideThread>>,
+    route_thread: Arc<SideThread>,
     /// Its socket files and PID file, which are removed on drop.
     _files: Vec<Temporary>,
     /// Its claim to Consul's data directory.
@@ -81,6 +82,7 @@ struct Sockets<'a> {
     dns: Vec<quorate_dns::Listeners>,
     failover: Option<failover::Prepared<'a>>,
     lease: Option<lease::Prepared>,
+    routes: routes::Prepared<'a>,
     ports: ClusterPorts,
     /// Socket files and the PID file.
     files: Vec<Temporary>,
@@ -96,9 +98,10 @@ impl<'a> Sockets<'a> {
         let dns = listening::listen_dns(settings)?;
         let failover = settings.failover.as_ref().map(|own| failover::Prepared::new(own, host)).transpose()?;
         let lease = settings.lease.as_ref().map(|own| lease::Prepared::new(own, host)).transpose()?;
+        let routes = routes::Prepared::new(&settings.routes)?;
         let ports = ClusterPorts::open(settings, host, directory)?;
         files.extend(settings.process.pid_file.as_deref().map(files::write_pid).transpose()?);
-        Ok(Self { http_thread, http, tls, dns, failover, lease, ports, files })
+        Ok(Self { http_thread, http, tls, dns, failover, lease, routes, ports, files })
     }
 }
 
@@ -122,7 +125,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let (configuration, node_tls, enrolled) = prepare(configuration).await?;
     let settings = &configuration.settings;
     let log = program.log.clone();
-    let (base, Sockets { http_thread, http, tls, dns, failover, lease, ports, files }) =
+    let (base, Sockets { http_thread, http, tls, dns, failover, lease, routes, ports, files }) =
         claim(settings, adopted.as_ref(), &log)?;
     let Base { host, directory, metrics, .. } = &base;
 
@@ -150,6 +153,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let (failover, failover_api) = failover.map(|prepared| prepared.start(&node, metrics)).unzip();
     serve_http(host, http_thread.clone(), &server, http);
     let lease_thread = lease.map(|prepared| prepared.start(&node));
+    let route_thread = routes.start(&node, metrics);
     let failover_tls = failover_api.as_ref().and_then(|api| api.tls.clone());
     let served = [("https", tls.clone()), ("grpc", grpc_tls.clone()), ("failover_api", failover_tls)];
     let served = served.into_iter().filter_map(|(usage, tls)| Some((usage, tls?))).collect();
@@ -181,6 +185,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         grpc,
         failover,
         lease_thread,
+        route_thread,
         _files: files,
         _adopted: adopted,
     })
@@ -216,10 +221,11 @@ fn register_metrics(metrics: &Registry, node: &Handle, tls: Option<Arc<quorate_h
     quorate_base::panics::after_contained(move || panicked.increment());
 }
 
-/// The server of the HTTP API. It leaves xDS its share of the open files.
+/// The server of the HTTP API. It leaves xDS and the routes to databases their shares of the open files.
 fn http_server(settings: &Settings, base: &Base, node: &Handle, local: Local) -> Server {
     let of_xds = local.hooks.xds.as_ref().map_or(0, |_| open_files::share_of_xds() as u64);
-    let fixed = http_settings(settings, base.id, base.file_limit.map(|limit| limit.saturating_sub(of_xds)));
+    let of_routes = if settings.routes.is_empty() { 0 } else { open_files::share_of_routes() as u64 };
+    let fixed = http_settings(settings, base.id, base.file_limit.map(|limit| limit.saturating_sub(of_xds + of_routes)));
     Server::with_agent(node.clone(), fixed, terms(settings), base.metrics.clone(), Some(local))
 }
 
@@ -304,6 +310,7 @@ impl Running {
         }
         self.cluster.stop(drain).await;
         self.node.shutdown().await;
+        self.route_thread.stop();
         self.check_thread.stop();
         if let Some(thread) = &self.http_thread {
             thread.stop();

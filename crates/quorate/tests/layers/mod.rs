@@ -192,6 +192,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "node",
             "peer",
             "protocol",
+            "proxy",
             "scripts",
             "state",
             "tls",

@@ -50,11 +50,7 @@ impl Registry {
 
     /// An alias becomes part of keys, of DNS names and of the command lines of hooks.
     pub(super) fn check_alias(&self, cluster: ClusterId, alias: &str) -> Result<(), Refused> {
-        check_text(alias)?;
-        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:".contains(&byte);
-        if alias.is_empty() || !alias.bytes().all(is_allowed) {
-            return Err(Refused(format!("{alias:?} is no alias: use letters, digits and . - _ :")));
-        }
+        check_alias_text(alias)?;
         match self.clusters().find(|other| other.id != cluster && other.alias.eq_ignore_ascii_case(alias)) {
             Some(other) => Err(Refused(format!("the cluster of {} has the alias {alias} already", other.primary))),
             None => Ok(()),
@@ -166,4 +162,14 @@ pub(super) fn check_text(text: &str) -> Result<(), Refused> {
         _ if text.contains(char::is_control) => Err(Refused(format!("{text:?} has control characters"))),
         _ => Ok(()),
     }
+}
+
+/// Refuses a text that no cluster can have as its alias.
+pub fn check_alias_text(alias: &str) -> Result<(), Refused> {
+    check_text(alias)?;
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:".contains(&byte);
+    if alias.is_empty() || !alias.bytes().all(is_allowed) {
+        return Err(Refused(format!("{alias:?} is no alias: use letters, digits and . - _ :")));
+    }
+    Ok(())
 }

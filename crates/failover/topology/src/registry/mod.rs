@@ -18,6 +18,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+pub use annotations::check_alias_text;
 pub use documents::DocumentError;
 pub use rebuilds::Rebuild;
 

@@ -179,6 +179,8 @@ static HELP: &[(&str, &str)] = &[
     ("quorate.failover.recoveries", "Recoveries and takeovers that succeeded."),
     ("quorate.failover.recoveries_failed", "Recoveries and takeovers that failed."),
     ("quorate.failover.recovery", "Time of a successful recovery in ms, with its hooks."),
+    ("quorate.failover.route.connections", "Connections on a local port of a database cluster."),
+    ("quorate.failover.route.refused", "Connections on such a port that got no database server."),
     ("quorate.failover.servers", "Database servers that are known; only on the leader."),
     ("quorate.failover.step", "Time of one step of a recovery in ms."),
     ("quorate.failover.transactions_lost", "Transactions that promotions are known to have lost."),

@@ -60,6 +60,7 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.consul.token", Text, Served),
     key("failover.key_prefix", Text, Served),
     key("failover.reads_fall_back", Bool, Served),
+    key("failover.routes", List(&Record(blocks::ROUTE)), Served),
     key("failover.service", Text, Served),
     // Database servers.
     key("failover.database.action_timeout", Duration, Served),

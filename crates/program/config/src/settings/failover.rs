@@ -11,6 +11,7 @@ mod database_files;
 mod hooks;
 mod lease;
 mod policy;
+mod routes;
 
 use std::path::{Path, PathBuf};
 
@@ -21,10 +22,13 @@ pub use self::api::ApiSettings;
 use self::block::Block;
 pub use self::consul::ConsulSettings;
 pub use self::lease::LeaseSettings;
+pub use self::routes::RouteSettings;
 use super::Resolver;
 
 /// The longest label of a DNS name.
 const LABEL_BYTES_MAX: usize = 63;
+/// The keys that routes read. They alone don't make a server watch databases.
+const ROUTE_KEYS: [&str; 2] = ["failover.routes", "failover.service"];
 
 /// Everything about failover. `Debug` shows no password.
 #[derive(Clone, Debug)]
@@ -40,9 +44,17 @@ pub struct FailoverSettings {
 }
 
 impl Resolver<'_> {
-    /// What this agent does of failover: nothing without any key of the block. `https` has its own certificates.
+    /// This agent's ports for database clusters.
+    pub(super) fn routes(&self) -> Vec<RouteSettings> {
+        let block = Block(self);
+        if block.has("routes") { block.routes(&block.service()) } else { Vec::new() }
+    }
+
+    /// What else this agent does of failover: nothing without a key for it. `https` has its own certificates.
     pub(super) fn failover(&self, https: Option<&TlsFiles>) -> (Option<FailoverSettings>, Option<LeaseSettings>) {
-        let own = || self.merged.values().map(|entry| entry.key.path).filter(|path| path.starts_with("failover."));
+        let has_routes = self.entry("failover.routes").is_some();
+        let is_own = |path: &&str| path.starts_with("failover.") && !(has_routes && ROUTE_KEYS.contains(path));
+        let own = || self.merged.values().map(|entry| entry.key.path).filter(is_own);
         let block = Block(self);
         if own().next().is_none() {
             return (None, None);
@@ -60,7 +72,10 @@ impl Resolver<'_> {
         // The keys of orchestrator's file are not to blame, but the key that names it.
         let file = self.entry("failover.orchestrator_config").map(|entry| entry.key.path);
         if let Some(path) = file.or_else(|| own().find(|path| !lease::is_for_clients(path))) {
-            self.report(path, "only servers run failover; a client agent has only a lease and the way to its database");
+            self.report(
+                path,
+                "only servers run failover; a client agent has only routes, and the lease of its database",
+            );
             return (None, None);
         }
         let database = block.database(Policy::default().probe_timeout_ms);
@@ -70,9 +85,13 @@ impl Resolver<'_> {
 }
 
 impl Block<'_, '_> {
+    fn service(self) -> String {
+        let given = self.text("service").and_then(|name| self.parsed("service", name, service_name));
+        given.unwrap_or_else(|| quorate_failover::Settings::default().service)
+    }
+
     fn control(self) -> quorate_failover::Settings {
         let default = quorate_failover::Settings::default();
-        let service = self.text("service").and_then(|name| self.parsed("service", name, service_name));
         quorate_failover::Settings {
             policy: self.policy(),
             seeds: self.each("seeds", str::parse),
@@ -80,7 +99,7 @@ impl Block<'_, '_> {
             key_prefix: self
                 .text("key_prefix")
                 .map_or(default.key_prefix, |prefix| prefix.trim_matches('/').to_owned()),
-            service: service.unwrap_or(default.service),
+            service: self.service(),
             save_directory: self.text("save_directory").map(PathBuf::from).or_else(|| {
                 let data = self.0.text("data_dir").filter(|path| !path.is_empty())?;
                 Some(Path::new(data).join("saved-binlogs"))

@@ -2,8 +2,10 @@
 
 use std::net::SocketAddr;
 
-use super::{Addresses, DnsSettings, FailoverSettings, HttpSettings, PortsNeeded, Resolver};
+use super::{Addresses, DnsSettings, FailoverSettings, HttpSettings, PortsNeeded, Resolver, RouteSettings};
 use crate::Entry;
+
+const ROUTES: &str = "failover.routes";
 
 /// The key of a port, the keys of the addresses that it is opened on, and where that is.
 type Listener<'a> = (&'static str, [&'static str; 2], &'a [SocketAddr]);
@@ -16,6 +18,7 @@ impl Resolver<'_> {
         http: &HttpSettings,
         dns: &DnsSettings,
         failover: Option<&FailoverSettings>,
+        routes: &[RouteSettings],
     ) {
         // A server on its own leaves a default port to whoever else wants it.
         let (needs_gossip, needs_nodes) = match self.ports_needed() {
@@ -40,7 +43,9 @@ impl Resolver<'_> {
         // Without those whose place can't be read.
         let is_placed =
             |listener: &Listener<'_>| self.is_read(listener.0) && listener.1.iter().all(|key| self.is_read(key));
-        let listeners: Vec<_> = listeners.into_iter().filter(is_placed).collect();
+        let routes: Vec<_> = routes.iter().flat_map(RouteSettings::addresses).collect();
+        let routes = routes.chunks(1).map(|address| (ROUTES, [ROUTES; 2], address));
+        let listeners: Vec<_> = listeners.into_iter().chain(routes).filter(is_placed).collect();
         for (position, (path, _, own)) in listeners.iter().enumerate() {
             for (other, _, others) in listeners.iter().take(position) {
                 let taken = own.iter().find(|address| others.iter().any(|other| overlap(address, other)));

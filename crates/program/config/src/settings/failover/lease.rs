@@ -1,4 +1,4 @@
-//! The lease of the database beside this agent. It is all of failover that a client agent has.
+//! The lease of the database beside this agent.
 
 use std::time::Duration;
 
