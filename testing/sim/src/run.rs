@@ -309,6 +309,8 @@ impl Run {
         self.steps += 1;
         self.cluster.follow_rewinds();
         let servers: Vec<_> = (0..self.cluster.machines.len()).filter_map(|position| self.look(position)).collect();
+        // A restore finalizes the upgrade if all servers happen to have the newer release. There is no way back then.
+        self.cluster.mixes_releases &= servers.iter().all(|server| server.inside.state.format() < FORMAT_NEWEST);
         for server in &servers {
             (server.status.role as u8, server.status.term, server.inside.applied).hash(&mut self.trace);
             format!("{:?}", server.inside.entries).hash(&mut self.trace);
