@@ -215,6 +215,7 @@ def the_finish_shuts_the_old_servers_out(stage: Stage):
     secondary.await_command("finish")
     check_federation(primary, secondary)
     eventually(lambda: "may_go_back" not in str(primary.server.must("GET", "agent/members?wan=1")), "the primary had heard")
+    (old.data / "raft/peers.json").unlink()
     (old.data / "serf/remote.snapshot").unlink()
     old.settings["retry_join_wan"] = [secondary.server.address]
     old.start(stage.consul)
