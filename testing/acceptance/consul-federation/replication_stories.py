@@ -365,7 +365,8 @@ def copies_continue_after_a_move_without_consent(stage: Stage):
         # The command demands the token, so it is taken away at the last moment.
         ours = site.ours[0]
         eventually(lambda: ours.request("PUT", "agent/token/replication", {"Token": MANAGER})[0] == 200, "it took the token")
-        take_away = f"curl -sfm1 -XPUT -d '{{}}' -H 'X-Consul-Token: {MANAGER}' {ours.address}:8500/v1/agent/token/replication"
+        body = '{"Token": ""}'
+        take_away = f"curl -sfm1 -XPUT -d '{body}' -H 'X-Consul-Token: {MANAGER}' {ours.address}:8500/v1/agent/token/replication"
         with tempfile.TemporaryDirectory() as directory:
             site.switch(f"[ -e {directory}/taken ] || {{ {take_away} && touch {directory}/taken; }}")
             same(os.listdir(directory), ["taken"])
