@@ -364,8 +364,10 @@ impl Server {
         // An error means that the server is stopping, and then the proposal is answered, too.
         while status.wait_for(|status| status.role != Role::Leader).await.is_ok() {
             let again = status.wait_for(|status| status.role == Role::Leader);
-            if tokio::time::timeout(election, again).await.is_err() {
-                return;
+            match tokio::time::timeout(election, again).await {
+                Ok(Ok(_)) => {}
+                Ok(Err(_)) => break,
+                Err(_) => return,
             }
         }
         std::future::pending().await
