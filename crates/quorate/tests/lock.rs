@@ -103,7 +103,8 @@ fn nobody_follows_at_once_when_a_lock_is_deleted_released_or_restored_away() {
                 let key = keys.lines().last().unwrap();
                 let detail = agent.tell(&["kv", "get", "-detailed", key], b"");
                 let field = |name| detail.lines().find_map(|line| line.strip_prefix(name)).unwrap().trim();
-                let (session, flags) = (format!("-session={}", field("Session")), format!("-flags={}", field("Flags")));
+                let session = format!("-session={}", field("Session"));
+                let flags = format!("-flags={}", field("Flags"));
                 agent.tell(&["kv", "put", "-release", &session, &flags, key], b"")
             }
             _ => agent.tell(&["snapshot", "restore", &backup], b""),

@@ -14,6 +14,7 @@ from server import ACCEPTANCE
 
 RECORDED_RULES = ACCEPTANCE / "../../crates/server/acl/tests/consul.jsonl"
 NAMES = ["", "we", "web", "web-sidecar-proxy", "Web", "policy", "*", 'é"$x\\']
+IGNORING_CASE = ["intention", "node", "query", "service", "session"]
 SEES_AGENTS = 'agent_prefix "" { policy = "read" }'
 
 
@@ -115,12 +116,16 @@ def no_condition_of_an_intention_is_lost(stage: Stage) -> None:
 
 
 def all_recorded_rules_mean_the_same(stage: Stage) -> None:
+    """Consul's rules can't forbid a name in every spelling, so its agent may grant more for a name with capitals."""
     agent = settled(stage.agent)
     for case in map(json.loads, RECORDED_RULES.read_text().splitlines()[1:]):
         resource = case["resource"]
         if case["deny"] != "refused" and not (stage.is_older and resource in ("mesh", "peering")):
             secret = token(stage.server, *case["policies"])
-            same((case, granted(agent, secret, resource)), (case, granted(stage.server, secret, resource)))
+            ours, theirs = granted(stage.server, secret, resource), granted(agent, secret, resource)
+            if resource in IGNORING_CASE:
+                theirs = [(name, access) for name, access in theirs if name == name.lower() or (name, access) in ours]
+            same((case, theirs), (case, ours))
 
 
 def an_exact_rule_stays_exact_in_the_legacy_mode(stage: Stage) -> None:

@@ -8,7 +8,7 @@ from cases.txn import check
 from closed import ANONYMOUS, MANAGEMENT, PLACES, RECOVERY, TOKENS, UNKNOWN, Pair, leader_of, policy, shared, token
 from compare import Disagreement, compare
 from sides import done
-from story import WATCH_SECONDS, Outcome, Watcher, case, exchange, shown, view_of
+from story import WATCH_SECONDS, Outcome, Watcher, case, exchange, poll, shown, view_of
 
 WAITING = ["/v1/kv/seen", "/v1/kv/?keys", "/v1/catalog/nodes", "/v1/catalog/services", "/v1/health/service/seen"]
 WAITING += ["/v1/health/node/seen"]
@@ -163,6 +163,7 @@ def synced(agent, *services: str) -> None:
 @case
 def registrations_keep_their_token(both):
     writes = lambda name: f'service "{name}" {{ policy = "write" }}'  # noqa: E731
+    is_passing = lambda checks: checks[0]["Status"] == "passing"  # noqa: E731
     with shared(both, "deny") as (server, client):
         for agent in (server, client):
             web, db = token(server, writes("web")), token(server, writes("db"))
@@ -174,7 +175,8 @@ def registrations_keep_their_token(both):
             server.put(f"/v1/acl/token/{web.accessor}", {})
             for name in ("web", "db"):
                 agent.put(f"/v1/agent/check/pass/service:{name}")
-            agent.get("/v1/health/checks/db", until=lambda checks: checks[0]["Status"] == "passing")
+            agent.get("/v1/health/checks/db", until=is_passing)
+            poll(agent.subject, "GET", "/v1/health/checks/web", None, is_passing)
             agent.get("/v1/health/checks/web")
             # Consul 1.13.9 needs the registration's token for removing, too.
             server.put(f"/v1/acl/token/{web.accessor}", {"ServiceIdentities": [{"ServiceName": "web"}]})

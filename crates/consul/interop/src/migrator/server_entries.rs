@@ -26,7 +26,8 @@ impl Migrator {
         let state = self.internals().store().snapshot();
         let ours = state.instances(SERVER_SERVICE).map(|(_, service)| service);
         let removals = ours.filter(|service| theirs.iter().all(|it| it.node.name != service.node)).map(|service| {
-            let (node, service_id) = (service.node.clone(), service.id.clone());
+            let node = service.node.clone();
+            let service_id = service.id.clone();
             Operation::Deregister(Deregistration { node, service_id, ..Deregistration::default() })
         });
         Ok(theirs.iter().map(registration).chain(removals).collect())

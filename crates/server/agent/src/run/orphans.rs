@@ -20,7 +20,7 @@ use super::descendants::{LastingId, process_id};
 
 /// The environment variable with the mark.
 const VARIABLE: &str = "QUORATE_CHECK_RUN";
-/// The same for the command of a lock, which may itself run checks.
+/// A lock's command has its mark in a variable of its own, because it may itself run checks.
 const VARIABLE_OF_LOCK: &str = "QUORATE_LOCK_RUN";
 
 /// The most marks that wait for a search. It takes milliseconds, so there are this many only if it is stuck.

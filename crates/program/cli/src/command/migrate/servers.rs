@@ -168,7 +168,8 @@ impl Cluster for Servers {
         let server = server.to_string();
         let depth = json!(depth);
         let parameters = [("server", server.as_str()), ("depth", depth.as_str().unwrap_or_default())];
-        let (path, purpose) = (format!("{ROUTE}/consul"), format!("examining {server}"));
+        let path = format!("{ROUTE}/consul");
+        let purpose = format!("examining {server}");
         let began = Instant::now();
         let mut finding = self.get(&path, &parameters, &purpose).await?;
         // A server that is locked out opens its port before it exits, each time that a supervisor starts it.
