@@ -174,6 +174,16 @@ groups:
           summary: "A database cluster that {{ $labels.job }} watches takes no writes"
           description: "The web UI and the leader's log say why."
 
+      - alert: QuorateDatabaseWouldNotFailOver
+        expr: |
+          quorate_failover_clusters_without_failover{job=~"quorate.*"} > 0
+          and on (job, instance) consul_server_isLeader{job=~"quorate.*"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A database cluster that {{ $labels.job }} watches would not fail over"
+          description: "quorate failover check says why."
+
       - alert: QuorateDatabaseUnfenced
         expr: |
           quorate_failover_unfenced{job=~"quorate.*"} > 0
@@ -181,8 +191,8 @@ groups:
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "A former primary that {{ $labels.job }} watches may be taking writes"
-          description: "quorate failover check names it. Let Quorate log in to it, or stop it."
+          summary: "A former primary or a replica that {{ $labels.job }} watches may be taking writes"
+          description: "quorate failover check names it, and the remedy."
 
       - alert: QuorateDatabaseNotRecovered
         expr: |

@@ -115,12 +115,20 @@ def no_condition_of_an_intention_is_lost(stage: Stage) -> None:
             same((name, member.must("POST", "agent/connect/authorize", connection)["Authorized"]), (name, name == "plain"))
 
 
+def is_accepted(server: Member, rules: str) -> bool:
+    """Our servers refuse rules that would miss their aim. The tests of the crate `acl` say which."""
+    status, text = server.request("PUT", "acl/policy", {"Name": uuid.uuid4().hex, "Rules": rules})[:2]
+    assert status == 200 or "Failed to parse ACL rules" in text, text
+    return status == 200
+
+
 def all_recorded_rules_mean_the_same(stage: Stage) -> None:
     """Consul's rules can't forbid a name in every spelling, so its agent may grant more for a name with capitals."""
     agent = settled(stage.agent)
     for case in map(json.loads, RECORDED_RULES.read_text().splitlines()[1:]):
         resource = case["resource"]
-        if case["deny"] != "refused" and not (stage.is_older and resource in ("mesh", "peering")):
+        is_known = not (stage.is_older and resource in ("mesh", "peering"))
+        if case["deny"] != "refused" and is_known and all(is_accepted(stage.server, it) for it in case["policies"]):
             secret = token(stage.server, *case["policies"])
             ours, theirs = granted(stage.server, secret, resource), granted(agent, secret, resource)
             if resource in IGNORING_CASE:

@@ -9,7 +9,7 @@ from lib.agents import Agent, client_arguments
 from node import Node
 from sites import SITES, start_cluster
 from stage import ALIAS, API_PORT, DATABASE_PORT, FIRST_ROWS, QUIET_SECONDS, Stage
-from story import becomes, examples, refused, same, scenario, wait
+from story import becomes, refused, same, scenario, wait
 from wan import Wan, federate, leader
 from writers import Writers
 
@@ -22,13 +22,16 @@ class SiteStage(Stage):
     def __init__(self, wan: Wan):
         template = make_template(wan.directory)
         self.directory, self.writers, self.seconds, self._failures = wan.directory, Writers([]), {}, {}
+        self.is_synchronous = True
         names = wan.directory / "hosts"
         names.touch()
         subprocess.run(["mount", "--bind", names, "/etc/hosts"], check=True)
         # A hook is a child of the server that runs it.
         hook = f'[{{ args = ["/bin/sh", "-c", "echo $PPID >> {wan.directory}/hooks"] }}]'
         hooks = f"failover {{ hooks {{ detection = {hook}, pre_failover = {hook} }} }}"
-        servers = start_cluster(wan, manual.example("hcl", "seeds"), hooks)
+        # The first and the last database share a site.
+        labels = f'failover {{ labels {{ datacenter_query = "SELECT (@@port - {DATABASE_PORT}) % 3" }} }}'
+        servers = start_cluster(wan, manual.example("hcl", "seeds"), hooks, labels)
         for server in servers:
             server.api = server.address, API_PORT
         first = servers.index(leader(servers))
@@ -43,17 +46,14 @@ class SiteStage(Stage):
         self.agents = [Agent(hosts[0], wan.directory, ["-datacenter=main", *lease])]
 
     def protect(self) -> None:
-        """Sets up semi-synchronous replication and the lease as the page says, and starts the writers."""
-        primary, *distant, _ = self.databases
-        for_primary, for_replicas = examples("sites", "sql")
-        for replica in distant:
-            replica.run(for_replicas)
-            replica.follow(primary)
-        primary.run(for_primary)
+        """Sets up the lease, waits until only distant replicas acknowledge, and starts the writers."""
+        primary, *replicas = self.databases
         self.agents[0].start()
         becomes(self.known, len(self.databases))
         becomes(self.published, primary.key)
         wait(lambda: self.living().read(f"kv/quorate/leases/{primary}")[0].get("Session"), "the lease is held")
+        becomes(lambda: [it.value("SELECT @@rpl_semi_sync_slave_enabled") for it in replicas], [1, 1, 0])
+        self.wait_until_protected()
         self.writers.start(*self.databases)
         wait(lambda: all(len(it.ids()) >= FIRST_ROWS for it in self.databases), "rows are replicated")
 
@@ -102,7 +102,7 @@ def lost_site(wan: Wan) -> None:
 
         wan.heal()
         finds(lost, new)
-        stage.count(new, may_lose=False, apart=(neighbour,))
+        stage.count(new, apart=(neighbour,))
         same(stage.writers.primaries(), [old, new])
         assert stage.hook_runners() and lost not in stage.hook_runners()
     print(f"  writable again after {stage.seconds['writable again']:.1f} s; {stage.counts}")

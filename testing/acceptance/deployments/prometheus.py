@@ -34,6 +34,7 @@ CASES = {
     "DatacenterUnreachable": ("quorate_federation_link_up", "1+0", "0+0"),
     "ReplicationLagging": ("quorate_federation_replication_lag_seconds", "5+0", "0+60"),
     "DatabaseNotWritable": ("quorate_failover_clusters_without_writes", "0+0", "1+0"),
+    "DatabaseWouldNotFailOver": ("quorate_failover_clusters_without_failover", "0+0", "1+0"),
     "DatabaseUnfenced": ("quorate_failover_unfenced", "0+0", "1+0"),
     "DatabaseNotRecovered": ("quorate_failover_unrecovered", "0+0", "1+0"),
     "DatabaseTransactionsLost": ("quorate_failover_transactions_lost", "3+0", "0+1"),

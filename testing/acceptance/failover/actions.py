@@ -148,9 +148,8 @@ def blockers(do: Driver, primary: Database, one: Database, _: Database) -> None:
         for statement in locking:
             holder.query(statement)
         primary.run(blocked)
-        named = wait(lambda: do(one, "NameBlockers", ""), f"{locking} is named", 5)
-        assert len(named) == 1 and f"session {holder.thread_id()} " in named[0] and is_alive(holder), named
-        do(one, "KillBlockers", "")
+        named, killed = wait(lambda: do(one, "KillBlockers", ""), f"{locking} is named", 5)
+        assert f"session {holder.thread_id()} " in named and killed == f"killed session {holder.thread_id()}", (named, killed)
         wait(lambda: do.channel(one)["is_applier_idle"], "the applier goes on")
         assert not is_alive(holder) and is_alive(bystander)
 

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pymysql
 from databases import Database, wait
 from lib.network import split
-from pitfalls import make_semi_sync, take_over
+from pitfalls import take_over
 from pool import Pool
 from reports import session_after
 from server import DIE_WITH_PARENT
@@ -111,7 +111,7 @@ def haproxy_with_dns(stage: Stage, *_: Database) -> None:
 def replica_below_stuck_replica(stage: Stage, primary: Database, middle: Database, last: Database) -> None:
     """It reports no lag, but is as stale as its source. Readers fall back to the primary."""
     last.follow(middle)
-    stage.begin(lag_max="2s", reads_fall_back=True)
+    stage.begin(lag_max="2s")
     checks = lambda route: [call(stage.living().api, "GET", f"{route}/{it}")[0] for it in stage.databases]
     wait(lambda: stage.dig("replica") == {middle.port, last.port}, "DNS has the replicas")
     assert [checks("primary-check"), checks("replica-check")] == [[200, 503, 503], [503, 200, 200]]
@@ -126,7 +126,6 @@ def replica_below_stuck_replica(stage: Stage, primary: Database, middle: Databas
 def acknowledging_replica_in_long_statement(stage: Stage, old: Database, new: Database, slow: Database) -> None:
     """The new primary's commits wait for it, and it can't be moved in the middle of a statement."""
     old.run("CREATE TABLE test.slow (id INT PRIMARY KEY, value INT)", "INSERT INTO test.slow VALUES (1, 1)")
-    make_semi_sync(old, new, slow)
     stage.begin()
     old.run("SET binlog_format = STATEMENT", f"UPDATE test.slow SET value = SLEEP(IF(@@port = {slow.port}, 3600, 0))")
     wait(lambda: any(it["State"] == "User sleep" for it in slow.read("SHOW PROCESSLIST")), "its applier is busy")

@@ -12,7 +12,7 @@ import manual
 import pymysql
 from databases import IS_MARIADB, SECONDS_MAX, Database, wait
 from server import DIE_WITH_PARENT, QUORATE_BIN
-from stage import ALIAS, API_PORT, NOT_NOW, TOKEN, Stage, scenario
+from stage import ALIAS, API_PORT, ASYNCHRONOUS, NOT_NOW, TOKEN, Stage, scenario
 
 # The words with which the commands that Quorate does not serve say why.
 UNSERVED = {"snapshot-topologies": "history", "move-equivalent": "relocate"}
@@ -256,6 +256,14 @@ def repair(do: Operator, top: Database, a: Database, b: Database) -> None:
     do.prints(f"skip-query -i {a}", a)
     do.leaves({a: top})
 
+    def vouch_for(server: Database) -> None:
+        wait(lambda: server.port not in do.stage.dig("replica"), "it is out of service")
+        for verb in "begin", "end":
+            do(f"{verb}-maintenance -i {server}" + " -reason compared" * (verb == "begin"))
+        wait(lambda: server.port in do.stage.dig("replica"), "it is back")
+
+    vouch_for(a)
+
     def go_astray() -> None:
         # In a domain of its own, or strict mode would stop the applier.
         b.run(*["SET gtid_domain_id = 9"] * IS_MARIADB, "CREATE DATABASE IF NOT EXISTS astray")
@@ -274,6 +282,7 @@ def repair(do: Operator, top: Database, a: Database, b: Database) -> None:
     do.prints(f"gtid-errant-reset-master -i {b}", b)
     do.comes_to_print(f"which-gtid-errant -i {b}", "")
     do.leaves({b: top})
+    vouch_for(b)
 
 
 def change_settings(do: Operator, top: Database, a: Database, b: Database) -> None:
@@ -369,7 +378,7 @@ def replace_primaries(do: Operator, top: Database, a: Database, b: Database) -> 
 
 @scenario()
 def every_command(stage: Stage, *databases: Database) -> None:
-    stage.begin()
+    stage.begin(**ASYNCHRONOUS)
     do = Operator(stage)
     parts = look_around, annotate, move_by_gtids, move_by_position, stop_and_start, change_settings, repair
     for part in *parts, forget_and_elect:

@@ -10,8 +10,8 @@ from commands import Operator
 from databases import IS_MARIADB, Database, wait
 from lib.network import split
 from partitions import hold_lease
-from pitfalls import findings, make_semi_sync
-from stage import IS_LONG, QUIET_SECONDS, Stage, scenario
+from pitfalls import findings
+from stage import ASYNCHRONOUS, IS_LONG, QUIET_SECONDS, Stage, scenario
 
 # Long enough for each observer to give up on more probes than the server allows.
 FROZEN_SECONDS = 15
@@ -92,7 +92,7 @@ def galera_node_stops(stage: Stage, first: Database, second: Database, replica: 
 @scenario("--max-connections=30", applies=IS_LONG)
 def full_primary_cut_off(stage: Stage, old: Database, *_: Database) -> None:
     """Privileged clients take every connection, including the reserved one. The agent has kept its own."""
-    stage.begin()
+    stage.begin(**ASYNCHRONOUS)
     hold_lease(stage, old)
     sessions = []
 
@@ -108,9 +108,8 @@ def full_primary_cut_off(stage: Stage, old: Database, *_: Database) -> None:
 
 
 @scenario(applies=IS_LONG)
-def fence_releases_waiting_commits(stage: Stage, old: Database, *replicas: Database) -> None:
+def fence_releases_waiting_commits(stage: Stage, old: Database, *_: Database) -> None:
     """That turns semi-synchronous replication off for a moment. Privileged clients must not commit in it."""
-    make_semi_sync(old, *replicas)
     stage.begin()
     stage.writers.start(*[old] * 8)
     stage.writers.start(*[old] * 4, user="admin")

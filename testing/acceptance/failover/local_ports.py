@@ -11,7 +11,7 @@ from applications import PRIMARY_PORT, REPLICA_PORT, begin_with_account, pool_fo
 from databases import IS_MARIADB, Database, wait
 from lib.agents import Agent, client_arguments
 from lib.network import split
-from pitfalls import make_semi_sync, take_over
+from pitfalls import take_over
 from pool import Pool
 from reports import session_after
 from server import DIE_WITH_PARENT
@@ -64,7 +64,6 @@ def pool_at(stage: Stage, router: Agent) -> Pool:
 
 @scenario()
 def route_follows(stage: Stage, first: Database, second: Database, third: Database) -> None:
-    make_semi_sync(first, second, third)
     router = begin(stage)
     last = pool_follows(stage, pool_at(stage, router), first, second)
     wait(lambda: leads_to(router) == [{last.port}, {first.port, third.port} - {last.port}], "readers get the replica")
@@ -74,7 +73,6 @@ def route_follows(stage: Stage, first: Database, second: Database, third: Databa
 @scenario()
 def route_leaves_frozen_primary(stage: Stage, old: Database, *replicas: Database) -> None:
     """Nobody else can end the pool's connections."""
-    make_semi_sync(old, *replicas)
     router = begin(stage)
     with pool_at(stage, router).running() as pool:
         new = stage.successor(old, stage.strike(old, old.freeze))
@@ -87,7 +85,6 @@ def route_leaves_frozen_primary(stage: Stage, old: Database, *replicas: Database
 @scenario()
 def route_follows_when_leader_is_cut_off_too(stage: Stage, old: Database, *replicas: Database) -> None:
     """The agent's query waits at a leader that says nothing more."""
-    make_semi_sync(old, *replicas)
     router = begin(stage)
     leader = stage.leader()
     stage.nodes.sort(key=lambda node: node is not leader)

@@ -8,7 +8,7 @@ from pitfalls import findings, is_alarmed, last_recovery, make_semi_sync, take_o
 from reports import session_after, stop_writing
 from restarts import restart_and_write
 from scenarios import at
-from stage import ALIAS, IS_LONG, Stage, scenario
+from stage import ALIAS, ASYNCHRONOUS, IS_LONG, Stage, scenario
 
 
 @scenario()
@@ -31,7 +31,7 @@ def old_primary_restored(stage: Stage, old: Database, *_: Database) -> None:
 @scenario(*LAX)
 def primary_restored_while_all_are_down(stage: Stage, old: Database, behind: Database, whole: Database) -> None:
     """It is not made writable, although the replica that answers has no more. The other one replaces it."""
-    stage.begin(recover_read_only=True)
+    stage.begin()
     stop_writing(stage, old)
     old.back_up()
     behind.kill()
@@ -104,7 +104,6 @@ def delayed_replica_stopped_on_purpose(stage: Stage, first: Database, second: Da
 @scenario("--relay-log-recovery", servers=2)
 def both_crash_and_replica_returns_first(stage: Stage, primary: Database, replica: Database) -> None:
     """The acknowledged rows were only in its relay log, which the restart discards. The failover waits."""
-    make_semi_sync(primary, replica)
     stage.begin()
     stop_writing(stage, primary)
     with session_after(replica, "BEGIN", "SELECT * FROM test.t LOCK IN SHARE MODE"):
@@ -124,7 +123,7 @@ def both_crash_and_replica_returns_first(stage: Stage, primary: Database, replic
 def acknowledging_replica_is_reset(stage: Stage, primary: Database, behind: Database, whole: Database) -> None:
     """An operator has begun to promote it by hand. The failover leaves the rest to them."""
     make_semi_sync(primary, whole)
-    stage.begin(delay="5s")
+    stage.begin(delay="5s", **ASYNCHRONOUS)
     behind.run("STOP SLAVE IO_THREAD")
     stage.writers.stop(primary)
     stage.writers.write(primary, 20)
@@ -181,7 +180,7 @@ def restore_is_accepted(stage: Stage, primary: Database, *_: Database) -> None:
         stage.api("POST", f"{command}/{at(primary)}")
     stage.writers.start(primary)
     stage.stays(primary)
-    assert not stage.dig("replica")
+    assert stage.dig("replica") == {primary.port}
 
 
 @scenario(applies=IS_LONG)
@@ -192,6 +191,6 @@ def primary_resets_its_binlog(stage: Stage, primary: Database, *_: Database) -> 
     stop_writing(stage, primary)
     primary.run("RESET BINARY LOGS AND GTIDS" if FLAVOR in ("mysql", "mysql-9") else "RESET MASTER")
     stage.writers.write(primary, 10)
-    wait(lambda: "ErrantReplica" in findings(stage) and not stage.dig("replica"), "they are out of service")
+    wait(lambda: "ErrantReplica" in findings(stage) and stage.dig("replica") == {primary.port}, "they are out of service")
     assert Operator(stage).attempt(f"graceful-master-takeover-auto -alias {ALIAS}").returncode == 1
     assert primary.is_writable()

@@ -17,9 +17,11 @@ import tempfile
 import traceback
 
 # They register their scenarios. The longest come first, so that none is left to run alone at the end.
+import admission  # noqa: F401
 import applications  # noqa: F401
 import commands  # noqa: F401
 import fencing  # noqa: F401
+import guarantee  # noqa: F401
 import local_ports  # noqa: F401
 import losses  # noqa: F401
 import obstacles  # noqa: F401
@@ -53,6 +55,7 @@ CORE += [
     "kill", "freeze", "full-disk", "kill-with-leader", "leader-dies-in-hook", "graceful-takeovers", "old-primary-returns",
     "semi-sync", "chain-loses-middle", "quorate-cut-off", "both-crash-and-replica-returns-first", "gap-in-second-domain",
     "planned-changes", "votes-and-acknowledgements", "route-follows", "route-leaves-frozen-primary", "route-outlasts-quorum",
+    "primary-goes-on-alone", "privileges-are-flushed-everywhere", "rebuilt-server-lacks-rows",
 ] * IS_MARIADB  # fmt: skip
 
 

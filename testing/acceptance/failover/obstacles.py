@@ -7,7 +7,7 @@ from databases import IS_MARIADB, IS_MYSQL_8, LAX, Database, wait
 from partitions import hold_lease
 from pitfalls import AN_HOUR_MS, errant, make_semi_sync
 from scenarios import at
-from stage import IS_LONG, Stage, scenario
+from stage import ASYNCHRONOUS, IS_LONG, Stage, scenario
 
 GROUP_NAME = "--loose-group-replication-group-name=aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa"
 
@@ -69,7 +69,7 @@ def memory_table_after_restart(stage: Stage, old: Database, replica: Database) -
 @scenario(servers=2, applies=IS_LONG)
 def replica_waits_for_its_own_replicas(stage: Stage, old: Database, replica: Database) -> None:
     """It has the primary's semi-sync settings, so it applies nothing. `check` says so, and a failover frees it."""
-    stage.begin()
+    stage.begin(**ASYNCHRONOUS)
     replica.run(f"SET GLOBAL rpl_semi_sync_master_timeout = {AN_HOUR_MS}", "SET GLOBAL rpl_semi_sync_master_enabled = 1")
     wait(lambda: "its applier waits" in Operator(stage).attempt("check").stdout, "check names it")
     stage.count(stage.kill(old))
@@ -91,8 +91,8 @@ def writable_reporting_replica(stage: Stage, old: Database, new: Database, repor
 
 @scenario()
 def delayed_replica_just_ahead(stage: Stage, old: Database, new: Database, delayed: Database) -> None:
-    """Only it has received the last commit, which is reported as lost."""
-    stage.begin()
+    """Only it has received the last commit. The policy accepts that, and it is reported as lost."""
+    stage.begin(loss_max_transactions=1, **ASYNCHRONOUS)
     delayed.follow(old, "MASTER_DELAY = 3600")
     stage.writers.stop(old)
     wait(lambda: new.ids() == old.ids(), "the replica catches up")
@@ -107,7 +107,7 @@ def delayed_replica_just_ahead(stage: Stage, old: Database, new: Database, delay
 def check_tests_what_it_relies_on(stage: Stage, primary: Database, replica: Database, _: Database) -> None:
     """Semi-synchronous replication that has lapsed, a hook that can't be started, and MariaDB's `init_rpl_role`."""
     make_semi_sync(primary, replica, timeout_ms=100)
-    stage.begin(hooks={"fence": [{"args": ["/no/such/program"]}]})
+    stage.begin(hooks={"fence": [{"args": ["/no/such/program"]}]}, **ASYNCHRONOUS)
     replica.run("STOP SLAVE")
     report = lambda: Operator(stage).attempt("check")
     checked = wait(lambda: "has lapsed" in (it := report()).stdout and it, "check notices")

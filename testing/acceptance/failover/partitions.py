@@ -8,7 +8,7 @@ import pymysql
 from databases import Database, wait
 from lib.agents import Agent, client_arguments
 from lib.network import split
-from stage import Stage, call, scenario
+from stage import ASYNCHRONOUS, Stage, call, scenario
 
 
 @scenario()
@@ -41,7 +41,7 @@ def hold_lease(stage: Stage, database: Database, password: str = "secret") -> No
 
 def loses_lease(stage: Stage, old: Database) -> Database:
     """Its agent loses the lease, and stops its clients before the other side promotes, whatever their privileges."""
-    stage.begin()
+    stage.begin(**ASYNCHRONOUS)
     stage.writers.start(old, user="admin", seconds=1)
     hold_lease(stage, old)
 

@@ -11,7 +11,7 @@ from commands import Operator
 from databases import CONDA, FLAVOR, IS_MARIADB, IS_MYSQL_8, Database, wait, worded
 from scenarios import at
 from server import QUORATE_BIN
-from stage import ALIAS, Stage, call, scenario
+from stage import ALIAS, ASYNCHRONOUS, Stage, call, scenario
 
 AN_HOUR_MS = 3_600_000
 
@@ -53,16 +53,24 @@ def take_over(stage: Stage, new: Database) -> None:
     stage.api("POST", f"graceful-master-takeover-auto/{ALIAS}/{at(new)}")
 
 
+def force(stage: Stage) -> None:
+    """Waits until a dead or rewound primary is said to need force, and uses that."""
+    has_failed = lambda: any(it in findings(stage) for it in ["DeadMaster", "DeadMasterAndSomeReplicas", "RewoundMaster"])
+    wait(lambda: has_failed() and "force-master-failover" in str(stage.api("GET", f"check/{ALIAS}")), "it needs force")
+    attempt = lambda: call(stage.leader().api, "POST", f"force-master-failover/{ALIAS}")
+    status, answer = wait(lambda: "under way" not in str(it := attempt()) and it, "no recovery is under way")
+    assert status == 200, answer
+
+
 def errant(stage: Stage, database: Database) -> str:
     stage.api("POST", f"refresh/{at(database)}")
     return stage.api("GET", f"instance/{at(database)}")["GtidErrant"]
 
 
-@scenario()
-def commits_wait_for_replica(stage: Stage, primary: Database, acknowledging: Database, _: Database) -> None:
+@scenario(servers=2)
+def commits_wait_for_replica(stage: Stage, primary: Database, acknowledging: Database) -> None:
     """That locks MariaDB's binary log, and is no reason to replace the primary."""
-    make_semi_sync(primary, acknowledging)
-    stage.begin(stall_timeout="3s")
+    stage.begin(stall_timeout="3s", require_semi_sync=["*"])
     stage.writers.start(*[primary] * 5)
     acknowledging.run("STOP SLAVE")
     since = time.monotonic()
@@ -75,9 +83,8 @@ def commits_wait_for_replica(stage: Stage, primary: Database, acknowledging: Dat
 
 
 @scenario()
-def thawed_primary_waits_for_replica(stage: Stage, old: Database, *replicas: Database) -> None:
+def thawed_primary_waits_for_replica(stage: Stage, old: Database, *_: Database) -> None:
     """It is fenced all the same, and acknowledges nothing meanwhile."""
-    make_semi_sync(old, *replicas)
     stage.begin()
     stage.writers.start(*[old] * 5)
     new = stage.successor(old, stage.strike(old, old.freeze))
@@ -91,7 +98,7 @@ def thawed_primary_waits_for_replica(stage: Stage, old: Database, *replicas: Dat
 
 def gets_other_acknowledgements(stage: Stage, primary: Database, acknowledging: Database, point: str) -> None:
     make_semi_sync(primary, acknowledging, point=point)
-    stage.begin(recover_semi_sync=True, stall_timeout="4s")
+    stage.begin(stall_timeout="4s", **ASYNCHRONOUS)
     stage.writers.start(primary, primary, seconds=1)
     acknowledging.kill()
     stage.writers.first_row(time.monotonic())
@@ -177,7 +184,7 @@ def privileged_writers(stage: Stage, *databases: Database) -> None:
 @scenario()
 def privileged_writer_on_deposed_primary(stage: Stage, old: Database, *_: Database) -> None:
     """It is refused too, except in maintenance, where a dump can be loaded."""
-    stage.begin(rejoin=False)
+    stage.begin()
     new = stage.successor(old, stage.strike(old, old.freeze))
     old.thaw()
 
@@ -197,7 +204,7 @@ def privileged_writer_on_deposed_primary(stage: Stage, old: Database, *_: Databa
 @scenario()
 def replica_locked_out(stage: Stage, old: Database, replica: Database, other: Database) -> None:
     """The primary was seen with rows that nobody else has. A limit forbids the failover, and force says what it costs."""
-    stage.begin(promotion_loss_max=100)
+    stage.begin(loss_max_transactions=100, **ASYNCHRONOUS)
     other.kill()
     stage.writers.stop(old)
     wait(lambda: replica.ids() == old.ids(), "the replica catches up")
@@ -318,6 +325,7 @@ def setup_as_typed(stage: Stage, primary: Database, *_: Database) -> None:
         names.write("127.0.0.1 localhost\n")
     stage.start_nodes(api={"address": "0.0.0.0"})
     wait(lambda: stage.known() == len(stage.databases), "all database servers are discovered")
+    stage.wait_until_protected()
     script = f'quorate() {{ "{QUORATE_BIN}" "$@"; }}\n{manual.example("sh", "export")}'
     ended = subprocess.run(stage.leader().host.command("sh", "-ec", script), capture_output=True, text=True, check=False)
     assert ended.returncode == 0 and f"{primary} takes writes" in ended.stdout and primary.is_writable(), ended
@@ -392,11 +400,14 @@ def errant_transaction_inherited(stage: Stage, primary: Database, origin: Databa
 
 @scenario()
 def primary_restarts_read_only(stage: Stage, old: Database, *replicas: Database) -> None:
-    """Its failover is blocked by the last one. That it answers again is no reason to end the alarm."""
+    """Its failover is blocked by the last one, so it is made writable again. One that was closed on purpose is not."""
     stage.begin()
     new = stage.kill(old)
     last_recovery(stage)
     new.restart("--read-only")
+    stage.writers.first_row(time.monotonic())
+    stage.api("POST", f"set-read-only/{at(new)}")
+    new.restart()
     wait_until_seen_read_only(stage, new)
     is_alarmed(stage, "is read-only")
 
@@ -404,7 +415,7 @@ def primary_restarts_read_only(stage: Stage, old: Database, *replicas: Database)
 @scenario()
 def favourite_is_behind(stage: Stage, old: Database, other: Database, favourite: Database) -> None:
     """It catches up, and is promoted. Before that, it was found writable and made read-only."""
-    stage.begin(enforce_read_only=True)
+    stage.begin()
     stage.writers.stop(favourite)
     favourite.run("SET GLOBAL read_only = 0")
     wait(lambda: not favourite.is_writable(), "it is read-only again")

@@ -42,10 +42,15 @@ class Pool:
         for thread in threads:
             thread.join()
 
+    def wait_until_at(self, port: int) -> None:
+        """Waits until each thread has written a new row to this server."""
+        since = time.monotonic()
+        is_there = lambda rows: rows[-1].database.port == port and rows[-1].sent > since
+        wait(lambda: all(map(is_there, self.rows)), "all pooled connections commit again")
+
     def pause_until(self, new_port: int) -> float:
         """Waits until each thread writes to this server. Returns the longest time for which one had no commit."""
-        is_moved = lambda rows: rows[-1].database.port == new_port
-        wait(lambda: all(map(is_moved, self.rows)), "all pooled connections commit again")
+        self.wait_until_at(new_port)
         moves = [[pair for pair in itertools.pairwise(rows) if pair[0].database is not pair[1].database] for rows in self.rows]
         return max(after.acknowledged - before.acknowledged for *_, (before, after) in moves)
 

@@ -1,15 +1,17 @@
-"""Random faults on semi-synchronous topologies. After each, one server is writable and all have every acknowledged row.
+"""Random faults with the manual's first example. After each, one server is writable and all have every acknowledged row.
 
-DATABASE_FAULTS is their number, shared among four topologies; without it, nothing here runs. SEED chooses the topologies,
-their settings and the faults; it is a fresh one by default.
+A pool writes through the local port of the manual's route, and other clients write to whichever server lets them.
+
+DATABASE_FAULTS is their number, shared among four topologies; without it, nothing here runs. SEED chooses the topologies
+and the faults; it is a fresh one by default.
 """
 
 import collections
 import os
 import random
 
-from databases import worded
-from pitfalls import AN_HOUR_MS
+import local_ports
+from databases import IS_MARIADB, worded
 from stage import SCENARIOS, Scenario, Stage
 from trial import Trial
 
@@ -19,28 +21,18 @@ SEED = int(os.environ.setdefault("SEED", str(random.SystemRandom().randrange(2**
 TOPOLOGIES = 4
 # What a fourth server may be.
 EXTRAS = [None, "replica", "chained replica", "delayed replica"]
-SETTINGS = {
-    "require_semi_sync": [[], ["*"]],
-    "delay": ["0s", "2s"],
-    "enforce_read_only": [False, True],
-    "detach_lost": [False, True],
-}
 
 
-def set_up(stage: Stage, draw: random.Random, extra: str | None) -> dict:
-    """Returns Quorate's settings."""
+def set_up(stage: Stage, extra: str | None) -> None:
+    """Servers restart with the options that the manual asks for."""
     primary, middle, *_, last = stage.databases
     for database in stage.databases:
         database.back_up()
-        database.options += ("--read-only",)
+        database.options += ("--read-only", *["--init-rpl-role=SLAVE"] * IS_MARIADB)
     if extra == "chained replica":
         last.follow(middle)
     if extra == "delayed replica":
-        last.options += (worded("--rpl_semi_sync_slave_enabled=0"),)
-        last.run("SET GLOBAL rpl_semi_sync_slave_enabled = 0")
         last.follow(primary, "MASTER_DELAY = 1")
-    primary.run("SET GLOBAL rpl_semi_sync_master_enabled = 1")
-    return {name: draw.choice(values) for name, values in SETTINGS.items()}
 
 
 def describe(stage: Stage) -> list[str]:
@@ -55,20 +47,22 @@ def describe(stage: Stage) -> list[str]:
 
 def play(stage: Stage, draw: random.Random, extra: str | None, count: int) -> None:
     """Lets this many faults happen to one topology."""
-    trial, history, settings = Trial(stage, draw), [], set_up(stage, draw, extra)
-    drawn = f"SEED={SEED}: {extra or 'three servers'}, {settings}"
-    stage.begin(recover_read_only=True, **settings)
-    stage.writers.start(*stage.databases)
+    trial, history = Trial(stage, draw), []
+    drawn = f"SEED={SEED}: {extra or 'three servers'}"
+    set_up(stage, extra)
+    router = local_ports.begin(stage)
     try:
-        for _ in range(count):
-            history.append([])
-            trial.strike(history[-1])
-            trial.settle()
-            trial.check()
+        with local_ports.pool_at(stage, router).running() as pool:
+            for _ in range(count):
+                history.append([])
+                trial.strike(history[-1])
+                trial.settle()
+                pool.wait_until_at(trial.primary.port)
+                trial.check()
     except Exception as error:
         error.add_note("\n".join([drawn, f"after {history}", *describe(stage)]))
         raise
-    stage.count(trial.primary, may_lose=False)
+    stage.count(trial.primary)
     kinds = collections.Counter(name for names in history for name in names)
     stage.counts += f"; {len(stage.writers.primaries()) - 1} new primaries, {trial.rebuilt} rebuilt; {drawn}; {dict(kinds)}"
 
@@ -77,10 +71,9 @@ def register(number: int) -> None:
     """Draws a topology, and registers its share."""
     draw = random.Random(SEED * TOPOLOGIES + number)
     extra, count = draw.choice(EXTRAS), len(range(number, FAULTS, TOPOLOGIES))
-    options = [f"--rpl_semi_sync_{it}" for it in ["slave_enabled=1", f"master_timeout={AN_HOUR_MS}", "master_wait_point=AFTER_SYNC"]]
-    options += draw.choice([[], [worded(" slave_parallel_workers=4").replace(" ", "--")]])
+    options = draw.choice([[], [worded(" slave_parallel_workers=4").replace(" ", "--")]])
     share = lambda stage, *_: play(stage, draw, extra, count)
-    SCENARIOS[f"random-faults-{number + 1}"] = Scenario(share, tuple(map(worded, options)), 4 if extra else 3)
+    SCENARIOS[f"random-faults-{number + 1}"] = Scenario(share, tuple(options), 4 if extra else 3)
 
 
 for topology in range(min(FAULTS, TOPOLOGIES)):

@@ -14,7 +14,7 @@ from pitfalls import errant, findings, last_recovery, take_over
 from reports import stop_writing
 from scenarios import at
 from server import ACCEPTANCE
-from stage import ALIAS, Stage, scenario
+from stage import ALIAS, ASYNCHRONOUS, Stage, scenario
 
 HOOK = ACCEPTANCE.parents[1] / "packaging/failover/rebuild-mariadb"
 REBUILD_SECONDS_MAX = 120
@@ -196,6 +196,7 @@ def gap_in_second_domain(stage: Stage, old: Database, rebuilt: Database, behind:
     stage.writers.write(old, 5)
     write([52])
     wait(lambda: rebuilt.ids() == old.ids(), "it catches up")
+    stage.wait_until_protected()
     stage.api("POST", f"refresh/{at(rebuilt)}")
     stage.api("POST", f"register-candidate/{at(behind)}/prefer")
     assert stage.kill(old) is rebuilt
@@ -204,7 +205,7 @@ def gap_in_second_domain(stage: Stage, old: Database, rebuilt: Database, behind:
 @scenario("--read-only", *LAX, applies=IS_MARIADB)
 def replica_returns_after_failback(stage: Stage, old: Database, new: Database, ahead: Database) -> None:
     """It has rows that a failover has lost. The newer GTIDs of the same primary seem to cover them."""
-    begin(stage)
+    begin(stage, loss_max_transactions=10, **ASYNCHRONOUS)
     stop_writing(stage, old)
     stage.writers.stop()
     new.run("STOP SLAVE IO_THREAD")

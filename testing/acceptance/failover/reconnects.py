@@ -4,7 +4,7 @@ import time
 
 from databases import Database, wait, worded
 from pitfalls import AN_HOUR_MS, make_semi_sync
-from stage import Stage, scenario
+from stage import ASYNCHRONOUS, Stage, scenario
 
 
 @scenario(worded("--rpl_semi_sync_slave_enabled=1"), worded(f"--rpl_semi_sync_master_timeout={AN_HOUR_MS}"))
@@ -32,9 +32,10 @@ def death_after_reconnect(stage: Stage, primary: Database, *replicas: Database) 
 
 @scenario()
 def replica_added_by_hand(stage: Stage, primary: Database, acknowledging: Database, other: Database) -> None:
-    """It has the waiting commits already and never acknowledges them. They go on without `recover_semi_sync`."""
+    """It has the waiting commits already and never acknowledges them. They go on all the same."""
     make_semi_sync(primary, acknowledging, point="AFTER_SYNC")
-    stage.begin(stall_timeout="4s")
+    # With this priority, Quorate doesn't add it.
+    stage.begin(stall_timeout="4s", labels={"semi_sync_priority_query": "SELECT 0"}, **ASYNCHRONOUS)
     stage.writers.start(primary, primary, seconds=1)
     acknowledging.kill()
     wait(lambda: "LockedSemiSyncMaster" in str(stage.api("GET", "replication-analysis")), "commits wait")

@@ -7,9 +7,9 @@ import time
 import pymysql
 from commands import Operator
 from databases import IS_MARIADB, IS_MYSQL_8, Database, wait, worded
-from pitfalls import AN_HOUR_MS, errant, is_alarmed, last_recovery, make_semi_sync, take_over, wait_until_seen_read_only
+from pitfalls import AN_HOUR_MS, errant, is_alarmed, last_recovery, make_semi_sync, take_over
 from scenarios import at
-from stage import ALIAS, Stage, scenario
+from stage import ALIAS, ASYNCHRONOUS, Stage, scenario
 
 TOO_MANY_CONNECTIONS = 1040
 
@@ -108,13 +108,13 @@ def primary_loses_binlog_tail(stage: Stage, old: Database, *_: Database) -> None
 @scenario()
 def all_servers_restart(stage: Stage, primary: Database, *replicas: Database) -> None:
     """mariadb-operator/mariadb-operator#263: all reboot. Here they start read-only, with replication stopped."""
-    stage.begin(recover_read_only=True)
+    stage.begin()
     for database in *replicas, primary:
         database.kill()
     for database in primary, *replicas:
         database.restart("--read-only", "--skip-slave-start")
-    wait_until_seen_read_only(stage, primary)
-    is_alarmed(stage, "is read-only")
+    stage.writers.first_row(time.monotonic())
+    wait(lambda: stage.known() == 3 and stage.metric("clusters_without_failover") == 1, "it commits alone")
     for replica in replicas:
         stage.api("POST", f"start-replica/{at(replica)}")
     stage.writers.first_row(time.monotonic())
@@ -124,7 +124,6 @@ def all_servers_restart(stage: Stage, primary: Database, *replicas: Database) ->
 @scenario(servers=2)
 def semi_sync_pair(stage: Stage, old: Database, new: Database) -> None:
     """signal18/replication-manager#453: the old primary returns as a semi-sync source. The two must swap roles."""
-    make_semi_sync(old, new)
     stage.begin()
     stop_writing(stage, old)
     stage.kill(old)
@@ -139,7 +138,6 @@ def semi_sync_pair(stage: Stage, old: Database, new: Database) -> None:
 @scenario()
 def semi_sync_takeovers(stage: Stage, first: Database, second: Database, third: Database) -> None:
     """yandex/mysync#277: the successor takes writes before a replica has connected, and they wait forever."""
-    make_semi_sync(first, second, third)
     stage.begin()
     stage.writers.start(*stage.databases * 2)
     take_turns(stage, second, third, first)
@@ -153,7 +151,7 @@ def two_acknowledgements(stage: Stage, old: Database, new: Database, other: Data
     for database in stage.databases:
         database.run("SET GLOBAL rpl_semi_sync_master_wait_for_slave_count = 2")
     make_semi_sync(old, new, other)
-    stage.begin()
+    stage.begin(**ASYNCHRONOUS)
     take_turns(stage, new)
     assert new.value("SELECT @@rpl_semi_sync_master_enabled")
     stage.count(new, may_lose=False)
@@ -231,10 +229,14 @@ def backup_on_idle_replica(stage: Stage, old: Database, locked: Database, _: Dat
 @scenario()
 def half_a_transaction(stage: Stage, old: Database, *replicas: Database) -> None:
     """percona/percona-server#3405: the primary dies while it sends one, and parallel appliers take a minute to stop."""
+    die_in_a_transaction(stage, old, *replicas)
+
+
+def die_in_a_transaction(stage: Stage, old: Database, *replicas: Database) -> None:
     old.run("CREATE TABLE test.large (id BIGINT PRIMARY KEY, filler LONGBLOB)")
     for replica in replicas:
         replica.run("STOP SLAVE", "SET GLOBAL slave_parallel_workers = 4", "START SLAVE")
-    stage.begin()
+    stage.begin(loss_max_transactions=1, **ASYNCHRONOUS)
     stop_writing(stage, old)
     start = old.run("SHOW BINARY LOGS")[-1]["File_size"]
     # 20 MB are more than the sockets hold.

@@ -5,7 +5,7 @@ import time
 
 from commands import Operator
 from databases import IS_MARIADB, LAX, Database, wait
-from pitfalls import findings, last_recovery
+from pitfalls import findings, force, last_recovery
 from reports import stop_writing
 from scenarios import at
 from stage import IS_LONG, Stage, scenario
@@ -30,6 +30,7 @@ def restored_primary_outwrites_its_loss(stage: Stage, old: Database, *_: Databas
     since = stage.strike(old, old.kill)
     old.restore()
     restart_and_write(old, 30)
+    force(stage)
     stage.count(stage.successor(old, since), may_lose=False, apart=(old,))
     assert last_recovery(stage)["LostTransactions"] >= 20
 
@@ -55,7 +56,7 @@ def former_primary_uses_gtids_again(stage: Stage, old: Database, *_: Database) -
 @scenario(applies=IS_LONG)
 def quick_restart_loses_tail(stage: Stage, old: Database, *_: Database) -> None:
     """The last five commits came after the last probe. It returns read-only, and a replica that has them takes over."""
-    stage.begin(delay="1h", recover_read_only=True)
+    stage.begin(delay="1h")
     stop_writing(stage, old)
     old.back_up()
     stage.writers.write(old, 5)
@@ -81,13 +82,14 @@ def restored_while_quorate_is_down(stage: Stage, old: Database, *_: Database) ->
     since = time.monotonic()
     for node in stage.nodes:
         node.start()
+    force(stage)
     stage.count(stage.successor(old, since), may_lose=False, apart=(old,))
 
 
 @scenario(applies=IS_LONG)
 def site_loses_power(stage: Stage, old: Database, behind: Database, whole: Database) -> None:
     """Quorate goes down too. The primary has lost its tail, and is not opened before the replica with those rows is back."""
-    stage.begin(recover_read_only=True)
+    stage.begin()
     stop_writing(stage, old)
     old.back_up()
     behind.run("STOP SLAVE IO_THREAD")
@@ -115,7 +117,7 @@ def deleted_domain_is_no_loss(stage: Stage, primary: Database, *replicas: Databa
     purge = f"PURGE BINARY LOGS TO '{primary.run('SHOW BINARY LOGS')[-1]['Log_name']}'"
     wait(lambda: len(primary.run(purge, "SHOW BINARY LOGS")) == 1, "the old logs are purged")
     primary.run("FLUSH BINARY LOGS DELETE_DOMAIN_ID = (7)")
-    stage.begin(delay="1h", recover_read_only=True)
+    stage.begin(delay="1h")
     primary.stop()
     wait(lambda: "DeadMaster" in findings(stage), "it is missed")
     primary.options += ("--read-only",)

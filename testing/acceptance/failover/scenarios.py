@@ -10,7 +10,7 @@ import pymysql
 from databases import IS_MARIADB, IS_MYSQL_8, Database, wait
 from lib.agents import raft_servers
 from server import DIE_WITH_PARENT, free_port
-from stage import ALIAS, API_PORT, Stage, call, scenario
+from stage import ALIAS, API_PORT, ASYNCHRONOUS, Stage, call, scenario
 
 TAKEOVERS = 20
 # The health check is the one that orchestrator's documentation gives.
@@ -49,7 +49,7 @@ def kill(stage: Stage, old: Database, *replicas: Database) -> None:
 
 @scenario()
 def freeze(stage: Stage, old: Database, *_: Database) -> None:
-    """The thawed primary takes writes until the next probe. They are lost, and keep it out of the cluster."""
+    """The thawed primary takes writes until the next probe, and acknowledges none. They keep it out of the cluster."""
     stage.begin()
     since = stage.strike(old, old.freeze)
     new = stage.successor(old, since)
@@ -221,13 +221,13 @@ def old_primary_returns(stage: Stage, old: Database, *replicas: Database) -> Non
 
 @scenario()
 def semi_sync(stage: Stage, old: Database, *replicas: Database) -> None:
-    """No acknowledged row may be lost, and the new primary waits for its replica, too."""
+    """It is set up by hand. No acknowledged row may be lost, and the new primary waits for its replica, too."""
     for database in old, *replicas:
         database.run("SET GLOBAL rpl_semi_sync_master_timeout = 3600000, GLOBAL rpl_semi_sync_slave_enabled = 1")
     for replica in replicas:
         replica.follow(old)
     old.run("SET GLOBAL rpl_semi_sync_master_enabled = 1")
-    stage.begin()
+    stage.begin(**ASYNCHRONOUS)
     new = stage.kill(old)
     wait(lambda: new.value("SELECT @@rpl_semi_sync_master_enabled"), "the new primary is semi-synchronous")
     stage.writers.first_row(time.monotonic())

@@ -30,6 +30,8 @@ IS_LONG = bool(os.environ.get("LONG"))
 QUIET_SECONDS = 7
 # The replicas have this many rows before anything happens.
 FIRST_ROWS = 10
+# The key with which a scenario keeps the replication that it has set up.
+ASYNCHRONOUS = {"asynchronous": ["*"]}
 # Refusals after which it is safe to ask again. On a busy machine, a server may be out of touch for a moment.
 NOT_NOW = re.compile("no quorum, so nothing|is not the leader|Cannot determine leader|another operation; try again")
 
@@ -102,23 +104,31 @@ class Stage:
         self.writers = Writers([])
         self.seconds: dict[str, float] = {}
         self.counts = ""
+        self.is_synchronous = False
         # For each primary that has failed: when, and the rows that its replicas had then.
         self._failures: dict[Database, tuple[float, set[int]]] = {}
 
     def begin(self, is_watching: bool = False, members: tuple[Database, ...] = (), **failover) -> None:
         """Starts Quorate with these further keys, waits until it knows the cluster's `members`, and starts their writers.
 
-        By default, all servers are members.
+        By default, all servers are members. If the cluster is synchronous, this also waits until it is protected.
         """
         members = members or tuple(self.databases)
         example = manual.example("hcl", "seeds")
         example = re.sub(".*recover_primaries.*", "", example) if is_watching else example
         (self.directory / "config/manual.hcl").write_text(example)
-        self.start_nodes(recover_intermediates=["*"], **failover)
+        self.start_nodes(**failover)
         wait(lambda: self.known() == len(members), "all database servers are discovered")
         wait(lambda: self.published() == self.databases[0].key, "the primary is published")
+        self.is_synchronous = not is_watching and "asynchronous" not in failover
+        if self.is_synchronous:
+            self.wait_until_protected()
         self.writers.start(*members)
         wait(lambda: all(len(it.ids()) >= FIRST_ROWS for it in members), "rows are replicated")
+
+    def wait_until_protected(self) -> None:
+        """Waits until Quorate has recorded that commits wait for a replica."""
+        wait(lambda: "no replica acknowledges" not in str(self.api("GET", f"check/{ALIAS}")), "the cluster is protected")
 
     def start_nodes(self, **failover) -> None:
         """Starts Quorate with these keys."""
@@ -213,8 +223,8 @@ class Stage:
     def count(self, primary: Database, may_lose: bool = True, apart: tuple = (), members: tuple = ()) -> None:
         """Checks that only `primary` is writable, and that all servers but those `apart` have the acknowledged rows.
 
-        All of them must replicate, unless they are `members` of a group. Without semi-sync, a primary that has failed
-        `may_lose` the rows that no replica was seen to have.
+        All of them must replicate, unless they are `members` of a group. In an asynchronous cluster, a primary that has
+        failed `may_lose` the rows that no replica was seen to have.
         """
         living = [database for database in self.databases if database.is_up]
         replicas = [database for database in living if database is not primary and database not in apart]
@@ -229,7 +239,7 @@ class Stage:
         reasons = f" ({'; '.join(f'{count} {excuse}' for excuse, count in lost.items())})" if lost else ""
         self.counts = f"{len(self.writers.rows)} rows acknowledged, {lost.total()} lost{reasons}"
         self.counts += f", {len(writable)} writable"
-        assert writable == [primary] and None not in lost and (may_lose or not lost), self.counts
+        assert writable == [primary] and None not in lost and (not lost or (may_lose and not self.is_synchronous)), self.counts
 
     def _excuse(self, row: Row) -> str | None:
         when, replicated = self._failures.get(row.database, (None, None))

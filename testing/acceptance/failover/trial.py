@@ -1,4 +1,4 @@
-"""One topology with random settings, and the faults and operators' acts that can happen to it."""
+"""One topology, and the faults and operators' acts that can happen to it."""
 
 import contextlib
 import random
@@ -60,7 +60,7 @@ class Trial:
         return self.undone(lambda: network.set_faults(split({name}, network.hosts.keys() - {name})), network.heal)
 
     def stop_replicas(self) -> contextlib.AbstractContextManager:
-        """All commits wait."""
+        """The primary goes on alone."""
         replicas = self.others()
         stop, start = (lambda it=it: [replica.read(it) for replica in replicas] for it in ("STOP SLAVE", "START SLAVE"))
         return self.undone(stop, start)
@@ -217,3 +217,4 @@ class Trial:
         for replica in self.others():
             wait(lambda it=replica: promised <= it.ids(), f"{replica} has all acknowledged rows", SETTLE_SECONDS_MAX)
         wait(lambda: self.primary.value("SELECT @@rpl_semi_sync_master_enabled") in (1, "ON"), "it is semi-synchronous")
+        self.stage.wait_until_protected()

@@ -127,6 +127,7 @@ fn each_broken_failover_is_noticed() {
         ("deferential", "takeover", 26),
         ("blind-to-purges", "purged", 23),
         ("forgetful", "progress", 3),
+        ("lapsing", "acknowledged", 1),
     ] {
         let is_noticed = |seed: u64| {
             let output = simulate(&[&format!("--failover={variant}"), &format!("--seed={seed}")]);

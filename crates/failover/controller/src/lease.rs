@@ -7,20 +7,22 @@
 //! Before a promotion the controller ends the session, and waits until that time has passed. An agent that is not cut
 //! off notices sooner. It locks the key again only after the database is read-only or gone, which ends the wait.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_node::Handle;
 use quorate_protocol::{Caller, Consistency, LEASE_PREFIX, Proposal, Query, calls};
-use quorate_state::{KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionId, SessionReference};
+use quorate_state::{
+    KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionId, SessionReference, State,
+};
 use quorate_topology::{Action, Databases, Heartbeat, InstanceKey, Symptom};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{error, info, warn};
 
 use crate::error::Error;
-use crate::publish::addresses;
 
 /// How much longer than the time to live the controller waits: for the agent's statements, and for clocks that drift.
 const MARGIN: Duration = Duration::from_secs(2);
@@ -28,6 +30,8 @@ const MARGIN: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(100);
 /// The pause between renewals, as a part of the time to live.
 const RENEWALS: u32 = 10;
+/// How long a lookup of the database's name may take.
+const LOOKUP_TIMEOUT: Duration = Duration::from_millis(300);
 /// The flags of the key while the agent can't use its database, and so could not fence it.
 const CANNOT_FENCE: u64 = 1;
 
@@ -60,7 +64,7 @@ impl Lease {
         let database = Database { name: &self.database, address, databases: &*databases };
         let resolving = async {
             loop {
-                let first = addresses(&self.database).await.into_iter().next();
+                let first = first_address(&self.database).await;
                 if let Some(key) = first.and_then(|it| InstanceKey::new(&it.to_string(), self.database.port()).ok()) {
                     found.send_replace(Some(key));
                 }
@@ -230,6 +234,19 @@ pub(crate) async fn problem(node: &Handle, database: &InstanceKey) -> Result<Opt
         }
         _ => None,
     })
+}
+
+/// Whether an agent holds a database's lease.
+pub(crate) fn is_held(database: &InstanceKey, state: &State) -> bool {
+    state.key(key_name(database).as_bytes()).is_some_and(|entry| entry.session.is_some())
+}
+
+async fn first_address(key: &InstanceKey) -> Option<IpAddr> {
+    if let Ok(address) = key.host().parse() {
+        return Some(address);
+    }
+    let found = timeout(LOOKUP_TIMEOUT, tokio::net::lookup_host((key.host(), key.port()))).await;
+    Some(found.ok()?.ok()?.next()?.ip())
 }
 
 fn key_name(database: &InstanceKey) -> String {

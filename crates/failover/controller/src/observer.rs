@@ -188,6 +188,7 @@ impl Observer {
         if let Some(address) = &target.address {
             self.context.databases.remember(&target.key, address);
         }
+        self.context.databases.set_untrusted(&target.key, target.is_untrusted);
         let result = self.context.databases.probe(&target.key, heartbeat).await.map(Arc::new);
         self.context.metrics.probes.increment();
         self.context.metrics.probe_time.record_duration(began.elapsed());

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_state::{CatalogVerb, KeyOperation, KeyValue, KeyVerb, Node, Service, State, TxnOperation};
@@ -21,19 +20,28 @@ pub(crate) const REPLICA: &str = "replica";
 pub(crate) const SWITCHING: &str = "switching";
 /// The most nodes that one log entry changes. The others follow with the next.
 const NODES_MAX: usize = 100;
-/// How long a promotion waits for the addresses of its primary. Without them, two of the keys are empty.
-const LOOKUP_TIMEOUT: Duration = Duration::from_millis(300);
 /// What follows the main key in the names of a cluster's keys.
 const SUFFIXES: [&str; 5] = ["", "/hostname", "/port", "/ipv4", "/ipv6"];
 
 /// Names of keys with their stored values.
 pub(crate) type Keys = Vec<(String, Bytes)>;
 
+/// Where the readers of the keys may be.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reach {
+    OneMachine,
+    /// A loopback address would lead them astray. Debian gives a machine's own name one.
+    Network,
+}
+
 /// The keys of a cluster with their values.
-pub(crate) async fn keys(cluster: &Cluster, settings: &Settings) -> Vec<(String, String)> {
+pub(crate) fn keys(cluster: &Cluster, registry: &Registry, reach: Reach, settings: &Settings) -> Vec<(String, String)> {
     let host = cluster.primary.host();
     let port = cluster.primary.port();
-    let addresses = addresses(&cluster.primary).await;
+    let resolved = registry.server(&cluster.primary).and_then(|server| server.address.as_ref());
+    let resolved = resolved.iter().flat_map(|last| &last.addresses).copied();
+    let usable = resolved.filter(|address| !address.is_loopback() || reach == Reach::OneMachine);
+    let addresses: Vec<IpAddr> = host.parse().into_iter().chain(usable).collect();
     let first = |is_wanted: fn(&IpAddr) -> bool| addresses.iter().find(|it| is_wanted(it)).map(ToString::to_string);
     let ipv4 = first(IpAddr::is_ipv4).unwrap_or_default();
     let ipv6 = first(IpAddr::is_ipv6).unwrap_or_default();
@@ -53,15 +61,6 @@ fn key_names(cluster: &Cluster, settings: &Settings) -> impl Iterator<Item = Str
     SUFFIXES.into_iter().map(move |suffix| format!("{main}{suffix}"))
 }
 
-/// What a name resolves to; nothing if that takes long.
-pub(crate) async fn addresses(key: &InstanceKey) -> Vec<IpAddr> {
-    if let Ok(address) = key.host().parse() {
-        return vec![address];
-    }
-    let found = tokio::time::timeout(LOOKUP_TIMEOUT, tokio::net::lookup_host((key.host(), key.port()))).await;
-    found.into_iter().flatten().flatten().map(|address| address.ip()).collect()
-}
-
 /// The write of a key.
 pub(crate) fn set((key, value): (String, String)) -> TxnOperation {
     let value = KeyValue { value: value.into_bytes().into(), flags: 0 };
@@ -70,18 +69,21 @@ pub(crate) fn set((key, value): (String, String)) -> TxnOperation {
 
 /// The writes that make the keys say what `new` does. The keys of an alias that has changed are deleted, because they
 /// would not follow the next failover. Those of a cluster that was forgotten stay.
-pub(crate) async fn key_steps(old: &Registry, new: &Registry, state: &State, settings: &Settings) -> Vec<TxnOperation> {
+pub(crate) fn key_steps(
+    old: &Registry,
+    new: &Registry,
+    state: &State,
+    reach: Reach,
+    settings: &Settings,
+) -> Vec<TxnOperation> {
     let is_renamed = |before: &&Cluster| new.cluster(before.id).is_some_and(|now| now.alias != before.alias);
     let stale = old.clusters().filter(is_renamed).flat_map(|before| key_names(before, settings));
     let delete = |key: String| TxnOperation::Key(KeyOperation { key: key.as_str().into(), verb: KeyVerb::Delete });
     let deletes: Vec<_> = stale.map(delete).collect();
-    let is_published = |cluster: &Cluster| {
-        let entry = key_names(cluster, settings).next().and_then(|key| state.key(key.as_bytes()));
-        entry.is_some_and(|entry| *entry.value == *cluster.primary.to_string().as_bytes())
-    };
-    let due: Vec<_> =
-        new.clusters().filter(|it| it.is_confirmed && !is_published(it)).map(|it| keys(it, settings)).collect();
-    deletes.into_iter().chain(futures_util::future::join_all(due).await.into_iter().flatten().map(set)).collect()
+    let is_stored =
+        |(name, value): &(String, String)| state.key(name.as_bytes()).is_some_and(|it| *it.value == *value.as_bytes());
+    let wanted = new.clusters().filter(|it| it.is_confirmed).map(|it| keys(it, new, reach, settings));
+    deletes.into_iter().chain(wanted.filter(|keys| !keys.iter().all(is_stored)).flatten().map(set)).collect()
 }
 
 /// The writes that make the catalog say what the picture does; those about primaries first.

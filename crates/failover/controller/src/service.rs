@@ -223,4 +223,8 @@ impl quorate_node::Controller for Service {
         });
         async { answer.await.unwrap_or_else(|_| Message::Failed("the leader is stopping".to_owned()).encode()) }.boxed()
     }
+
+    fn unready_databases(&self) -> Vec<String> {
+        self.controller.borrow().as_ref().map(Controller::unready).unwrap_or_default()
+    }
 }

@@ -43,7 +43,11 @@ async fn review(cluster: &Cluster, picture: &Picture, controller: &Controller) -
     for (key, _) in picture.registry.servers_of(cluster.id) {
         problems.extend(controller.lease_problem(key).await);
         let reviews = match picture.verdict(key) {
-            _ if picture.current(key).is_some() => &[Action::ReviewPrivileges, Action::ReviewSettings][..],
+            // Failed logins may lock the account, so only the server that a takeover would choose is tried.
+            _ if *key == *successor.as_ref().unwrap_or(&cluster.primary) && picture.current(key).is_some() => {
+                &[Action::ReviewPrivileges, Action::ReviewReplicationAccount, Action::ReviewSettings][..]
+            }
+            _ if picture.current(key).is_some() => &[Action::ReviewPrivileges, Action::ReviewSettings],
             Verdict::Suspected(Symptom::Refusing, _) => &[Action::ReviewPrivileges],
             _ => &[],
         };

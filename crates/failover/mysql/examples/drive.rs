@@ -62,7 +62,6 @@ fn action(words: &[&str]) -> Result<Action, Box<dyn Error>> {
         "Reconnect" => Action::Reconnect(first),
         "Start" => Action::Start(first),
         "Stop" => Action::Stop(first),
-        "NameBlockers" => Action::NameBlockers(first),
         "KillBlockers" => Action::KillBlockers(first),
         "Follow" => {
             let at = word(4).parse().map(|offset| Position { file: word(3).to_owned(), offset });

@@ -1,6 +1,6 @@
 //! Connections to servers. Nothing here has a time-out: the callers do.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -10,14 +10,16 @@ use quorate_base::panics::OrAbort as _;
 use quorate_topology::{Gtids, InstanceKey, LastAddress, Position, Symptom, Version};
 use tokio::time::{Instant, sleep};
 
-use crate::dialect::{Dialect, GREETING, VARIABLES};
+use crate::credentials::Credentials;
+use crate::dialect::{APPLIERS, Dialect, GREETING, SESSIONS, VARIABLES};
 use crate::failure::Failure;
 use crate::link::Link;
-use crate::logins::Logins;
+use crate::logins::{Applicant, Logins};
 use crate::reading::identity;
 use crate::rows::Rows;
+use crate::sessions::{SYSTEM_USER, Session, sessions};
 use crate::wire::Reader;
-use crate::{InvalidSettings, Settings};
+use crate::{Account, InvalidSettings, Settings};
 
 /// How many of a name's addresses are remembered.
 const ADDRESSES_MAX: usize = 4;
@@ -32,6 +34,7 @@ pub(crate) struct Route {
 /// Opens connections.
 pub(crate) struct Connector {
     logins: Arc<Logins>,
+    pub(crate) credentials: Credentials,
     pub(crate) host: Host,
     /// How long a name may take to resolve, if its last address is known, or a connection to become free. Most of a
     /// probe's time is left then.
@@ -43,7 +46,13 @@ impl Connector {
     pub(crate) fn new(settings: &Settings, host: Host) -> Result<Self, InvalidSettings> {
         let logins = Logins::new(settings, host.clone())?;
         let step_timeout = settings.probe_timeout / 4;
-        Ok(Self { logins, host, step_timeout, last_addresses: Mutex::default() })
+        Ok(Self {
+            logins,
+            credentials: Credentials::new(settings),
+            host,
+            step_timeout,
+            last_addresses: Mutex::default(),
+        })
     }
 
     /// Sets or forgets where to look for a server whose name does not resolve.
@@ -105,7 +114,19 @@ impl Connector {
     }
 
     async fn log_in(&self, key: &InstanceKey, addresses: &[SocketAddr]) -> Result<Connection, Failure> {
-        Connection::new(self.logins.log_in(key, addresses).await?).await
+        let account = self.credentials.settings_for(key).account.clone();
+        Connection::new(self.logins.log_in(self.applicant(key, account), addresses).await?).await
+    }
+
+    /// Logs in with a different account, and leaves.
+    pub(crate) async fn try_account(&self, key: &InstanceKey, account: Account) -> Result<(), Failure> {
+        let route = self.route(key).await?;
+        self.logins.log_in(self.applicant(key, account), &route.addresses).await?.close().await;
+        Ok(())
+    }
+
+    fn applicant(&self, key: &InstanceKey, account: Account) -> Applicant {
+        Applicant { key: key.clone(), account, is_trusted: self.credentials.is_trusted(key) }
     }
 }
 
@@ -182,6 +203,20 @@ impl Connection {
             Err(failure) if failure.code.is_some() => Ok(Rows::default()),
             result => result,
         }
+    }
+
+    /// The process list, in which all appliers belong to the system.
+    pub(crate) async fn sessions(&mut self) -> Result<Rows, Failure> {
+        let mut list = self.query(SESSIONS).await?;
+        if self.dialect().is_mysql_since((8, 0, 18)) && sessions(&list).any(Session::may_be_applier) {
+            let appliers = self.query_if_allowed(APPLIERS).await?;
+            let ids: HashSet<u64> = appliers.iter().filter_map(|applier| applier.number("id")).collect();
+            let rows = sessions(&list).enumerate().filter(|(_, session)| ids.contains(&session.id()));
+            for number in rows.map(|(number, _)| number).collect::<Vec<_>>() {
+                list.set(number, "user", SYSTEM_USER);
+            }
+        }
+        Ok(list)
     }
 
     /// Runs statements that have no answer.

@@ -1,4 +1,4 @@
-//! What changes seldom and costs more to read: purged transactions, filters, events and emptied tables.
+//! What changes seldom and costs more to read: purged transactions, filters, events and harmless transactions.
 //!
 //! Like labels, they use what is left of a probe's time, and never fail it.
 
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use crate::connection::Connection;
 use crate::dialect::PROBE_MARK;
 use crate::failure::Failure;
-use crate::memory_tables::Emptied;
+use crate::harmless::Harmless;
 use crate::options;
 use crate::purged::Purged;
 use crate::reading::Answers;
@@ -31,13 +31,13 @@ pub(crate) struct Details {
     filters: Option<String>,
     events: Vec<(String, String)>,
     events_listed_s: Option<u64>,
-    emptied: Emptied,
+    harmless: Harmless,
 }
 
 impl Details {
     /// Whether they are to be read now. If so, they won't be for a while, whatever comes of it.
     pub(crate) fn take_turn(&mut self, instance: &Instance) -> bool {
-        let is_due = self.asked.is_none_or(|asked| asked.elapsed() >= FRESH) || self.emptied.take_turn(instance);
+        let is_due = self.asked.is_none_or(|asked| asked.elapsed() >= FRESH) || self.harmless.take_turn(instance);
         self.asked = if is_due { Some(Instant::now()) } else { self.asked };
         is_due
     }
@@ -46,7 +46,7 @@ impl Details {
         instance.has_details = self.are_read;
         instance.events.enabled.clone_from(&self.events);
         instance.events.listed_s = self.events_listed_s;
-        (instance.emptied, instance.before_emptied) = (self.emptied.among(instance), self.emptied.before.clone());
+        (instance.harmless, instance.before_harmless) = (self.harmless.among(instance), self.harmless.before.clone());
         instance.filters = instance.filters.take().or_else(|| self.filters.clone());
         if let Some(purged) = &self.purged.all {
             instance.purged = purged.clone();
@@ -81,6 +81,6 @@ impl Details {
             self.purged.read(connection, answers, instance).await?;
         }
         self.are_read = true;
-        self.emptied.read(connection, instance).await
+        self.harmless.read(connection, instance).await
     }
 }

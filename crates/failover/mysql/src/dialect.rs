@@ -16,6 +16,9 @@ pub(crate) const GREETING: &str = "SET NAMES utf8mb4, sql_mode = '', autocommit 
     SELECT @@version AS version, @@version_comment AS comment, CONNECTION_ID() AS id";
 /// Unlike the table in `information_schema`, this needs no temporary file, so it works on a full disk.
 pub(crate) const SESSIONS: &str = "SHOW PROCESSLIST";
+/// The sessions of MySQL's appliers.
+pub(crate) const APPLIERS: &str = "SELECT PROCESSLIST_ID AS id FROM performance_schema.threads \
+    WHERE NAME IN ('thread/sql/replica_sql', 'thread/sql/replica_worker', 'thread/sql/slave_sql', 'thread/sql/slave_worker')";
 pub(crate) const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'rpl_semi_sync%' \
     OR Variable_name IN ('hostname', 'port', 'report_host', 'report_port', 'server_id', 'server_uuid', 'read_only', \
     'super_read_only', 'log_bin', 'binlog_format', 'binlog_row_image', 'log_slave_updates', 'log_replica_updates', \

@@ -42,7 +42,9 @@ impl From<&str> for Failure {
 
 impl From<LoginError> for Failure {
     fn from(error: LoginError) -> Self {
-        error.to_string().into()
+        const UNTRUSTED: &str = "it asks for the password itself, and anybody who may replicate could have named it. If it \
+            is yours, discover it, or list it in failover.trusted_hosts";
+        if error == LoginError::Withheld { UNTRUSTED.into() } else { error.to_string().into() }
     }
 }
 

@@ -27,15 +27,16 @@
 mod actions;
 mod binlog_events;
 mod connection;
+mod credentials;
 mod details;
 mod dialect;
 mod failure;
+mod harmless;
 mod heartbeat;
 mod labels;
 mod link;
 mod locks;
 mod logins;
-mod memory_tables;
 mod options;
 mod probe;
 mod purged;
@@ -45,16 +46,17 @@ mod rows;
 mod sessions;
 mod settings;
 mod start;
+mod tables;
 mod tls;
 mod wire;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex};
 
 use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
 use quorate_topology::{
-    Action, ActionError, Call, Databases, Heartbeat, Instance, InstanceKey, LastAddress, ProbeError,
+    Action, ActionError, Call, Databases, Heartbeat, Instance, InstanceKey, LastAddress, ProbeError, Table,
 };
 
 use crate::connection::Connector;
@@ -66,7 +68,6 @@ pub use crate::wire::read_packets;
 
 /// The real database servers.
 pub struct Mysql {
-    settings: Settings,
     connector: Arc<Connector>,
     writer: Option<Arc<Writer>>,
     /// Whether the connection of probes is kept even on a full server, and serves for actions too.
@@ -85,7 +86,7 @@ impl Mysql {
         let connector = Arc::new(Connector::new(&settings, host.clone())?);
         let writer = settings.heartbeat_table.as_deref().map(|table| Writer::new(table, connector.clone(), host));
         let writer = writer.transpose()?.map(Arc::new);
-        Ok(Self { writer, connector, settings, reserves_connection: false, servers: Mutex::default() })
+        Ok(Self { writer, connector, reserves_connection: false, servers: Mutex::default() })
     }
 
     /// Lets actions use the connection that the last probe has left. The holder of a lease must be able to fence a server
@@ -95,6 +96,11 @@ impl Mysql {
         Self { reserves_connection: true, ..self }
     }
 
+    /// Uses the accounts of these settings for new connections.
+    pub fn set_accounts(&self, settings: &Settings) {
+        self.connector.credentials.set_accounts(settings);
+    }
+
     fn kept(&self, key: &InstanceKey) -> Arc<Mutex<Kept>> {
         self.servers.lock().or_abort().entry(key.clone()).or_default().clone()
     }
@@ -102,7 +108,7 @@ impl Mysql {
     /// A probe that only reads.
     fn probe_of<'a>(&'a self, key: &'a InstanceKey, kept: &'a Mutex<Kept>) -> Probe<'a> {
         Probe {
-            settings: &self.settings,
+            settings: self.connector.credentials.settings_for(key),
             connector: &self.connector,
             writer: None,
             key,
@@ -131,7 +137,20 @@ impl Databases for Mysql {
 
     fn act<'a>(&'a self, key: &'a InstanceKey, action: &'a Action) -> Call<'a, Result<Vec<String>, ActionError>> {
         let reserved = self.reserves_connection.then(|| self.kept(key).lock().or_abort().connection.take()).flatten();
-        Box::pin(actions::perform(&self.settings, &self.connector, reserved, key, action))
+        let settings = self.connector.credentials.settings_for(key);
+        Box::pin(async move { actions::perform(&settings, &self.connector, reserved, key, action).await })
+    }
+
+    fn set_untrusted(&self, key: &InstanceKey, is_untrusted: bool) {
+        self.connector.credentials.set_untrusted(key, is_untrusted);
+    }
+
+    fn count_rows<'a>(
+        &'a self,
+        key: &'a InstanceKey,
+        only: Option<&'a [Table]>,
+    ) -> Call<'a, Result<BTreeMap<Table, u64>, ActionError>> {
+        Box::pin(tables::count_rows(&self.connector, key, only))
     }
 
     fn forget(&self, key: &InstanceKey) {

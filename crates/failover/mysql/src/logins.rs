@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::Host;
-use quorate_mysql_wire::{Greeting, Login, Step};
+use quorate_mysql_wire::{Greeting, Login, LoginOptions, Step};
 use quorate_topology::{InstanceKey, Symptom};
 use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
@@ -29,9 +29,16 @@ const ABANDONED_MAX: usize = 2;
 /// How long an abandoned login is kept. It ends sooner when the server answers, dies or can't be reached.
 const ABANDONED_TIMEOUT: Duration = Duration::from_secs(6 * 3_600);
 
+/// Who logs in where.
+pub(crate) struct Applicant {
+    pub(crate) key: InstanceKey,
+    pub(crate) account: Account,
+    /// Whether the server may be sent the password, and not only a proof of it.
+    pub(crate) is_trusted: bool,
+}
+
 /// The logins of this process.
 pub(crate) struct Logins {
-    account: Account,
     mode: TlsMode,
     tls: Option<TlsConnector>,
     host: Host,
@@ -43,14 +50,18 @@ impl Logins {
     pub(crate) fn new(settings: &Settings, host: Host) -> Result<Arc<Self>, InvalidSettings> {
         let mode = settings.tls.mode;
         let tls = (mode != TlsMode::Off).then(|| tls::connector(&settings.tls)).transpose()?;
-        Ok(Arc::new(Self { account: settings.account.clone(), mode, tls, host, abandoned: watch::Sender::default() }))
+        Ok(Arc::new(Self { mode, tls, host, abandoned: watch::Sender::default() }))
     }
 
     /// Logs in at the first address that accepts a connection.
-    pub(crate) async fn log_in(self: &Arc<Self>, key: &InstanceKey, addresses: &[SocketAddr]) -> Result<Link, Failure> {
+    pub(crate) async fn log_in(
+        self: &Arc<Self>,
+        applicant: Applicant,
+        addresses: &[SocketAddr],
+    ) -> Result<Link, Failure> {
         let (address, link) = self.reach(addresses).await?;
         let (sender, outcome) = oneshot::channel();
-        self.host.spawn(self.clone().finish(link, key.clone(), address, sender));
+        self.host.spawn(self.clone().finish(link, applicant, address, sender));
         outcome.await.unwrap_or_else(|_| Err(Failure::new(Symptom::Untried, "this agent is stopping")))
     }
 
@@ -77,11 +88,11 @@ impl Logins {
     async fn finish(
         self: Arc<Self>,
         link: Link,
-        key: InstanceKey,
+        applicant: Applicant,
         address: SocketAddr,
         mut caller: oneshot::Sender<Result<Link, Failure>>,
     ) {
-        let mut login = pin!(self.authenticate(link, &key, address));
+        let mut login = pin!(self.authenticate(link, &applicant, address));
         let outcome = tokio::select! {
             biased;
             outcome = &mut login => Ok(outcome),
@@ -100,8 +111,8 @@ impl Logins {
         }
     }
 
-    async fn authenticate(&self, link: Link, key: &InstanceKey, address: SocketAddr) -> Result<Link, Failure> {
-        let (mut link, mut login) = self.open(link, key, address).await?;
+    async fn authenticate(&self, link: Link, applicant: &Applicant, address: SocketAddr) -> Result<Link, Failure> {
+        let (mut link, mut login) = self.open(link, applicant, address).await?;
         link.send(&login.request()).await?;
         for _ in 0..LOGIN_STEPS_MAX {
             match login.step(check(link.receive().await?)?)? {
@@ -114,20 +125,26 @@ impl Logins {
     }
 
     /// Reads the greeting, and starts TLS.
-    async fn open(&self, mut link: Link, key: &InstanceKey, address: SocketAddr) -> Result<(Link, Login<'_>), Failure> {
+    async fn open<'a>(
+        &self,
+        mut link: Link,
+        applicant: &'a Applicant,
+        address: SocketAddr,
+    ) -> Result<(Link, Login<'a>), Failure> {
+        let options = LoginOptions { withholds_password: !applicant.is_trusted, ..login_options(&applicant.account) };
         let mut tls = self.tls.as_ref();
         let mut seed = [0; _];
         self.host.random.fill(&mut seed);
         loop {
             let greeting = Greeting::read(check(link.receive().await?)?)?;
-            let mut login = Login::new(&greeting, login_options(&self.account), seed);
+            let mut login = Login::new(&greeting, options, seed);
             let connector = match tls.take() {
                 Some(connector) if greeting.offers_tls() => connector,
                 Some(_) if self.mode != TlsMode::Preferred => return Err("it does not offer TLS".to_owned().into()),
                 _ => return Ok((link, login)),
             };
             link.send(&login.start_tls()).await?;
-            match link.encrypted(connector, key).await {
+            match link.encrypted(connector, &applicant.key).await {
                 // Old servers have only versions or ciphers that we don't.
                 Err(_) if self.mode == TlsMode::Preferred => link = self.connect(address).await?,
                 result => return Ok((result?, login)),

@@ -45,7 +45,7 @@ pub(crate) struct Kept {
 
 /// What a probe works with.
 pub(crate) struct Probe<'a> {
-    pub(crate) settings: &'a Settings,
+    pub(crate) settings: Arc<Settings>,
     pub(crate) connector: &'a Connector,
     /// `None` if the probe only reads.
     pub(crate) writer: Option<&'a Arc<Writer>>,
@@ -157,7 +157,7 @@ impl Probe<'_> {
         };
         let Some(mut connection) = connection else { return self.attempt_anew(verdict, was_hung).await };
         let mut first = pin!(async {
-            let list = if was_held { connection.query(dialect::SESSIONS).await? } else { Rows::default() };
+            let list = if was_held { connection.sessions().await? } else { Rows::default() };
             self.read(connection, &list).await
         });
         match tokio::time::timeout(self.settings.probe_timeout / 2, &mut first).await {
@@ -176,7 +176,7 @@ impl Probe<'_> {
         verdict.set(Symptom::Silent);
         let mut connection = self.connector.connect_by(&route, self.key).await?;
         verdict.set(Symptom::Hung);
-        let list = connection.query(dialect::SESSIONS).await?;
+        let list = connection.sessions().await?;
         if sessions(&list).any(Session::waits_for_disk) {
             verdict.set(Symptom::DiskFull);
         }
@@ -216,7 +216,7 @@ impl Probe<'_> {
             std::mem::replace(&mut self.kept().progress, progress.clone()) == progress
         };
         if is_write_late || answers.stands_still || answers.needs_sessions(replica_search) {
-            answers.sessions = connection.query(dialect::SESSIONS).await?;
+            answers.sessions = connection.sessions().await?;
         }
         if answers.has_group() {
             answers.members = connection.query(dialect::MEMBERS).await?;

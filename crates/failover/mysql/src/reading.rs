@@ -296,6 +296,8 @@ impl Answers {
             is_source_enabled: variables.is_on("rpl_semi_sync_source_enabled"),
             is_source_active: status.is_on("rpl_semi_sync_source_status"),
             timeout_ms: variables.number("rpl_semi_sync_source_timeout").unwrap_or(0),
+            waits_after_commit: variables.get("rpl_semi_sync_source_wait_point") == "AFTER_COMMIT",
+            lapses_without_replicas: variables.get("rpl_semi_sync_source_wait_no_replica") == "OFF",
             wait_count: variables.number("rpl_semi_sync_source_wait_for_replica_count").unwrap_or(has_source.into()),
             clients: status.number("rpl_semi_sync_source_clients").unwrap_or(0),
             waiting: status.number("rpl_semi_sync_source_wait_sessions").unwrap_or(0),

@@ -7,8 +7,8 @@ use crate::rows::{Row, Rows};
 use crate::{Settings, options};
 
 /// The variables that a probe does not read.
-pub(crate) const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'rpl_semi_sync%wait_point' \
-    OR Variable_name IN ('sync_binlog', 'innodb_flush_log_at_trx_commit', 'gtid_strict_mode', 'report_host', \
+pub(crate) const VARIABLES: &str = "SHOW GLOBAL VARIABLES \
+    WHERE Variable_name IN ('sync_binlog', 'innodb_flush_log_at_trx_commit', 'gtid_strict_mode', 'report_host', \
     'binlog_storage_engine', 'slave_skip_errors', 'replica_skip_errors', 'slave_exec_mode', 'replica_exec_mode')";
 /// MariaDB shows its option `init_rpl_role` only as this.
 pub(crate) const STATUS: &str = "SHOW GLOBAL STATUS LIKE 'Rpl_status'";
@@ -44,21 +44,23 @@ fn global_privileges(dialect: Dialect) -> Vec<&'static str> {
     lists.into_iter().filter(|(applies, _)| *applies).flat_map(|(_, list)| list).copied().collect()
 }
 
+/// Whether `SHOW GRANTS` lists a privilege for a whole database, or for all of them.
+pub(crate) fn is_granted(grants: &Rows, privilege: &str, database: &str) -> bool {
+    grants.iter().filter_map(|grant| grant.at(0).strip_prefix("GRANT ")?.split_once(" ON ")).any(|(list, rest)| {
+        let object = rest.split(" TO ").next().unwrap_or_default().replace(['`', '\\'], "");
+        (object == "*.*" || object == format!("{database}.*"))
+            && list.split(',').map(str::trim).any(|it| it == privilege || it == "ALL PRIVILEGES")
+    })
+}
+
 /// A line for each object on which `account`, as `user@host`, lacks privileges according to `SHOW GRANTS`.
 pub(crate) fn privileges(grants: &Rows, account: &str, dialect: Dialect, settings: &Settings) -> Vec<String> {
-    let is_granted = |privilege: &str, database: &str| {
-        grants.iter().filter_map(|grant| grant.at(0).strip_prefix("GRANT ")?.split_once(" ON ")).any(|(list, rest)| {
-            let object = rest.split(" TO ").next().unwrap_or_default().replace(['`', '\\'], "");
-            (object == "*.*" || object == format!("{database}.*"))
-                && list.split(',').map(str::trim).any(|it| it == privilege || it == "ALL PRIVILEGES")
-        })
-    };
     let mut needed = vec![("*", global_privileges(dialect)), ("performance_schema", vec!["SELECT"])];
     let heartbeats = settings.heartbeat_table.as_deref().and_then(|table| table.split_once('.'));
     needed.extend(heartbeats.map(|(database, _)| (database, vec!["CREATE", "SELECT", "INSERT", "UPDATE"])));
     let (user, host) = account.rsplit_once('@').unwrap_or((account, "%"));
     let lines = needed.into_iter().filter_map(|(database, mut list)| {
-        list.retain(|privilege| !is_granted(privilege, database));
+        list.retain(|privilege| !is_granted(grants, privilege, database));
         let object = if database == "*" { database.to_owned() } else { identifier(database) };
         let grant = format!("GRANT {} ON {object}.* TO {}@{}", list.join(", "), literal(user), literal(host));
         (!list.is_empty()).then(|| format!("privileges are missing. On the primary: {grant}"))
@@ -119,12 +121,7 @@ pub(crate) fn settings(instance: &Instance, shown: Shown, dialect: Dialect, own:
             set("gtid_strict_mode = ON"),
         ),
         (
-            is_primary && instance.group.is_none() && !sync.is_source_enabled,
-            "a failover loses the commits that no replica has received yet",
-            format!("make a replica semi-synchronous, then {}", semi_sync("enabled = ON")),
-        ),
-        (
-            sync.is_source_enabled && variables.get("rpl_semi_sync_source_wait_point") == "AFTER_COMMIT",
+            sync.is_source_enabled && sync.waits_after_commit,
             "clients can read commits that a failover loses",
             semi_sync("wait_point = AFTER_SYNC"),
         ),

@@ -83,6 +83,13 @@ impl Rows {
         self.values.push(|all| all.push_str(value));
     }
 
+    /// Replaces a value of the row with this number.
+    pub(crate) fn set(&mut self, number: usize, name: &str, value: &str) {
+        let Some(at) = self.columns.position(name).map(|column| number * self.width() + column) else { return };
+        self.push_value(value);
+        self.values.spans.swap_remove(at);
+    }
+
     pub(crate) fn iter(&self) -> impl Iterator<Item = Row<'_>> {
         (0..self.values.spans.len().checked_div(self.width()).unwrap_or(0)).map(|number| Row { rows: self, number })
     }

@@ -6,6 +6,9 @@ use crate::Settings;
 use crate::dialect::{Dialect, HEARTBEAT_MARK, PROBE_MARK};
 use crate::rows::{Row, Rows};
 
+/// The user of the threads of channels.
+pub(crate) const SYSTEM_USER: &str = "system user";
+
 /// A thread of the server.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Session<'a>(Row<'a>);
@@ -47,7 +50,12 @@ impl<'a> Session<'a> {
 
     /// Whether it is a thread of a channel, or a different one that the server has started.
     pub(crate) fn is_internal(self) -> bool {
-        self.0.get("user") == "system user" || self.0.get("command") == "Daemon"
+        self.0.get("user") == SYSTEM_USER || self.0.get("command") == "Daemon"
+    }
+
+    /// Whether it may be an applier that is listed under its `PRIVILEGE_CHECKS_USER`. Like a socket, it has no port.
+    pub(crate) fn may_be_applier(self) -> bool {
+        !self.is_internal() && !self.0.get("host").contains(':')
     }
 
     /// Whether it belongs to an application or a person.
@@ -99,15 +107,8 @@ impl<'a> Session<'a> {
     }
 
     fn starts_with(self, verbs: &[&str]) -> bool {
-        let mut statement = self.statement().trim_start();
-        let skip = |text: &'a str| {
-            let preludes = [("/*", "*/"), ("--", "\n"), ("#", "\n"), ("(", "")];
-            preludes.into_iter().find_map(|(start, end)| text.strip_prefix(start)?.split_once(end))
-        };
-        while let Some((_, rest)) = skip(statement) {
-            statement = rest.trim_start();
-        }
-        let first = statement.split(|it: char| !it.is_ascii_alphabetic()).next().unwrap_or_default();
+        let first =
+            without_prelude(self.statement()).split(|it: char| !it.is_ascii_alphabetic()).next().unwrap_or_default();
         verbs.iter().any(|verb| first.eq_ignore_ascii_case(verb))
     }
 
@@ -142,6 +143,16 @@ impl<'a> Session<'a> {
         let state = self.state().to_ascii_lowercase();
         states.iter().any(|part| state.contains(part))
     }
+}
+
+/// A statement without the comments and parentheses before its verb.
+pub(crate) fn without_prelude(statement: &str) -> &str {
+    const PRELUDES: [(&str, &str); 4] = [("/*", "*/"), ("--", "\n"), ("#", "\n"), ("(", "")];
+    let mut rest = statement.trim_start();
+    while let Some((_, after)) = PRELUDES.iter().find_map(|(start, end)| rest.strip_prefix(start)?.split_once(end)) {
+        rest = after.trim_start();
+    }
+    rest
 }
 
 /// The clients, in the order in which they can be killed. The one that waits for a replica does so for a whole group of

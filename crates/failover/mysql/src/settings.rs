@@ -12,6 +12,8 @@ pub struct Settings {
     pub account: Account,
     /// The account that a new channel gets, such as the one of an old primary. Without it, no channel can be created.
     pub replication_account: Option<Account>,
+    /// The accounts of the servers that don't have those two. The first match counts.
+    pub other_accounts: Vec<OtherAccounts>,
     /// Whether and how connections are encrypted.
     pub tls: Tls,
     /// How long a probe may take as a whole, with a new connection. Default 2 s.
@@ -34,6 +36,7 @@ impl Default for Settings {
         Self {
             account: Account::default(),
             replication_account: None,
+            other_accounts: Vec::new(),
             tls: Tls::default(),
             probe_timeout: Duration::from_secs(2),
             action_timeout: Duration::from_secs(10),
@@ -43,6 +46,23 @@ impl Default for Settings {
             heartbeat_table: Some("quorate.heartbeat".to_owned()),
         }
     }
+}
+
+impl Settings {
+    /// Takes over what a reload can change.
+    pub fn adopt_accounts(&mut self, fresh: &Self) {
+        self.account.clone_from(&fresh.account);
+        self.replication_account.clone_from(&fresh.replication_account);
+        self.other_accounts.clone_from(&fresh.other_accounts);
+    }
+}
+
+/// The accounts on the servers whose `host:port` matches a pattern.
+#[derive(Clone, Debug)]
+pub struct OtherAccounts {
+    pub pattern: Regex,
+    pub account: Account,
+    pub replication_account: Option<Account>,
 }
 
 /// A user of the database servers.

@@ -51,7 +51,7 @@ impl Picture {
     }
 
     /// Whether a replica's acknowledgement is worth anything: a failover must be able to get the commit from there.
-    pub(crate) fn may_acknowledge(&self, key: &InstanceKey) -> bool {
+    pub fn may_acknowledge(&self, key: &InstanceKey) -> bool {
         self.offers_acknowledgements(key) && self.doubt(key, Duty::Lend).is_none()
     }
 

@@ -9,6 +9,8 @@ use crate::observations::ObserverId;
 use crate::sighting::Verdict;
 use crate::{GroupKind, Heartbeat, InstanceKey, LastAddress, Picture, Policy, Recovery, Standing};
 
+/// How many observers probe a server that is not suspected. One of them may die with it.
+const OBSERVERS: usize = 2;
 /// How often a server is probed while trouble with it, its source or its primary is new.
 const URGENT_INTERVAL_MS: u64 = 200;
 /// How long trouble counts as new. That is enough to confirm any failure with the default settings.
@@ -27,6 +29,9 @@ pub struct Target {
     /// Where to look if its name does not resolve.
     #[serde(default)]
     pub address: Option<LastAddress>,
+    /// Whether it must not be sent our password.
+    #[serde(default)]
+    pub is_untrusted: bool,
 }
 
 /// What each observer is to probe.
@@ -43,13 +48,14 @@ pub fn assign(picture: &Picture, observers: &[ObserverId], policy: &Policy) -> B
         } else {
             backoff_ms(picture, key).max(policy.probe_interval_ms)
         };
-        let (count, writers) =
-            if troubled_since_ms.is_some() { (usize::MAX, usize::MAX) } else { (policy.observers, 1) };
+        let (count, writers) = if troubled_since_ms.is_some() { (usize::MAX, usize::MAX) } else { (OBSERVERS, 1) };
         let writers = if takes_heartbeats(picture, key, policy) { writers } else { 0 };
         ranked.sort_by_key(|observer| weight(key, *observer));
         for (rank, observer) in ranked.iter().take(count).enumerate() {
             let heartbeat = if rank < writers { Heartbeat::Write } else { Heartbeat::Skip };
-            let target = Target { key: key.clone(), interval_ms, heartbeat, address: server.address.clone() };
+            let address = server.address.clone();
+            let target =
+                Target { key: key.clone(), interval_ms, heartbeat, address, is_untrusted: server.is_untrusted };
             targets.entry(*observer).or_default().push(target);
         }
     }

@@ -1,12 +1,13 @@
 //! The seam to database servers: what can be asked of them and done to them.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::pin::Pin;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ChannelOptions, Events, Gtids, Instance, InstanceKey, Position};
+use crate::{ChannelOptions, Events, Gtids, Instance, InstanceKey, Position, WaitRules};
 
 /// The future of a call. Dropping it abandons the call; a statement that was sent may still take effect.
 pub type Call<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
@@ -25,11 +26,30 @@ pub trait Databases: Send + Sync + 'static {
     /// Says where to look for a server whose name no longer resolves.
     fn remember(&self, _key: &InstanceKey, _address: &LastAddress) {}
 
+    /// Says whether a server must not be sent our password. By default any server may.
+    fn set_untrusted(&self, _key: &InstanceKey, _is_untrusted: bool) {}
+
+    /// Counts the rows of these tables, or of all that a copy must have. Tables that don't exist are left out.
+    fn count_rows<'a>(
+        &'a self,
+        _key: &'a InstanceKey,
+        _only: Option<&'a [Table]>,
+    ) -> Call<'a, Result<BTreeMap<Table, u64>, ActionError>> {
+        Box::pin(async { Err(ActionError("its rows can't be counted".to_owned())) })
+    }
+
     /// Changes a server. Returns lines for the audit, if it has done or found anything that the action doesn't imply.
     fn act<'a>(&'a self, key: &'a InstanceKey, action: &'a Action) -> Call<'a, Result<Vec<String>, ActionError>>;
 
     /// Closes the connections to a server that is no longer probed.
     fn forget(&self, key: &InstanceKey);
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
+#[display("{database}.{name}")]
+pub struct Table {
+    pub database: String,
+    pub name: String,
 }
 
 /// Where a server last answered. Docker and Kubernetes drop the name of a container that has died.
@@ -100,9 +120,9 @@ pub enum Action {
     StartUntil(String, Position),
     /// Stops both threads.
     Stop(String),
-    /// Names the sessions whose locks the applier waits for.
-    NameBlockers(String),
-    /// Names and kills them.
+    /// Starts an applier of MariaDB that has stopped because a harmless transaction has taken the next GTID's number.
+    PassHarmless(String),
+    /// Names and kills the sessions whose locks the applier waits for.
     KillBlockers(String),
     /// Stops a channel and points it at a source, which discards its relay log. It stays stopped. A channel that exists
     /// keeps its account and options; a new one gets the configured account.
@@ -140,6 +160,8 @@ pub enum Action {
         /// How long running writes may take to end.
         grace_ms: u64,
     },
+    /// Ends the lock of a fence on MariaDB, which stops appliers too. New sessions stay read-only.
+    ReleaseFenceLock,
     /// Undoes what a fence adds to `read_only` on MariaDB, and kills the sessions that it has made read-only.
     AllowPrivilegedWrites,
     /// Enables these events, and starts the scheduler if it is to run. Replicas then disable them.
@@ -151,7 +173,7 @@ pub enum Action {
     /// Kills all sessions but those of replication, of the server itself, and of our own account. Waits until they are
     /// gone.
     KillClients,
-    /// Like [`Action::KillClients`], but only for clients that came over the network, and so may have looked up a name.
+    /// Kills the clients and the readers of the binary log that came over the network, and so may have looked up a name.
     KillRemoteClients,
     /// Like [`Action::KillClients`], but only if a lock such as a backup's holds up all writes. MariaDB does not say who has it.
     BreakGlobalLock,
@@ -161,6 +183,8 @@ pub enum Action {
     Kill(u64),
     /// Changes nothing. Returns a line with the statement that grants what our account lacks, if it lacks anything.
     ReviewPrivileges,
+    /// Changes nothing. Returns a line if the replication account would not work.
+    ReviewReplicationAccount,
     /// Changes nothing. Returns a line for each risky setting.
     ReviewSettings,
     /// Fails unless a channel has applied its relay log, or its source still has all of that.
@@ -172,6 +196,8 @@ pub enum Action {
     },
     /// Makes commits wait for a replica, without a timeout.
     RequireSemiSync,
+    /// Says how commits wait, once they do.
+    SetWaitRules(WaitRules),
     /// Turns on or off that commits wait for replicas.
     SetSemiSyncSource(bool),
     /// Ends the wait of commits that no replica will acknowledge, because it had received them before it began to.
@@ -195,8 +221,12 @@ pub enum Action {
         /// logs.
         shared: Option<Gtids>,
     },
+    /// Fails unless our account may count the rows of all tables.
+    VerifyCounting,
     /// Fails unless it can take part in a clone (MySQL).
     VerifyClone,
+    /// Fails if it has tables that a clone would leave empty.
+    VerifyTablesAreCloned,
     /// Replaces all its data by that of this donor (MySQL). It then restarts.
     Clone(InstanceKey),
     /// Changes nothing. Returns a line that says how far a clone has got.
@@ -237,6 +267,8 @@ impl Task {
                 | KillBlockers(_)
                 | KillRemoteClients
                 | StopEvents
+                | PassHarmless(_)
+                | SetWaitRules(_)
                 | SetSemiSyncSource(_)
                 | SetSemiSyncReplica(_)
         );

@@ -42,9 +42,31 @@ impl Picture {
         }
     }
 
-    /// Those of a replica's errant transactions that have only emptied `MEMORY` tables.
-    pub(crate) fn emptied(&self, key: &InstanceKey) -> Gtids {
-        self.instance(key).map(|instance| self.registry.emptied(key, instance)).unwrap_or_default()
+    /// Those of a replica's errant transactions that change no data.
+    pub(crate) fn harmless(&self, key: &InstanceKey) -> Gtids {
+        self.instance(key).map(|instance| self.registry.harmless(key, instance)).unwrap_or_default()
+    }
+
+    /// Whether it has errant transactions that may have changed data.
+    pub fn has_errant_data(&self, key: &InstanceKey) -> bool {
+        !self.errant(key).without(&self.harmless(key)).is_empty()
+    }
+
+    /// Whether MariaDB's strict mode has stopped its applier only because a harmless transaction has taken the next number.
+    pub(crate) fn is_stopped_by_harmless(&self, key: &InstanceKey) -> bool {
+        const OUT_OF_ORDER: u32 = 1950;
+        let has_stopped = |it: &&Instance| {
+            it.channel().and_then(|it| it.applier_error.as_ref()).is_some_and(|error| error.code == OUT_OF_ORDER)
+        };
+        let Some((instance, cluster)) = self.current(key).filter(has_stopped).zip(self.registry.cluster_of(key)) else {
+            return false;
+        };
+        // It may have got that transaction from its source.
+        let others = self.registry.servers_of(cluster.id).map(|(_, server)| &server.harmless);
+        let newest = others.fold(self.harmless(key), Gtids::union).select_entries(|domain, origin, last| {
+            instance.executed.has_entry(domain, origin) && last == instance.executed.last_in(domain)
+        });
+        !newest.is_empty() && !self.has_errant_data(key)
     }
 
     /// What was written on a server, without what its successor in a takeover has got.

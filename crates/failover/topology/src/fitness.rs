@@ -53,6 +53,12 @@ pub enum Doubt {
     /// It skips what a server above it writes, and its position passes that.
     #[error("its IGNORE_SERVER_IDS lists a server above it")]
     IgnoresSource,
+    /// It skips what a server above it writes, without an error.
+    #[error("a server above it has the same server_id")]
+    SharesServerId,
+    /// Its GTIDs look right all the same.
+    #[error("it has skipped or disowned transactions, so its rows may differ from the primary's")]
+    HiddenDifferences,
     /// Its replicas would get less than it has.
     #[error("its binary log has filters that the primary's lacks")]
     FilteredBinlog,
@@ -81,7 +87,7 @@ pub enum Doubt {
 
 impl Doubt {
     /// All that a server that answers can have. The first that applies is reported.
-    const OF_ANSWERS: [Self; 16] = {
+    const OF_ANSWERS: [Self; 18] = {
         use Doubt::*;
         [
             Rewound,
@@ -92,6 +98,8 @@ impl Doubt {
             NoBinlog,
             Filtered,
             IgnoresSource,
+            SharesServerId,
+            HiddenDifferences,
             FilteredBinlog,
             Errant,
             Grouped,
@@ -111,7 +119,9 @@ impl Doubt {
             Self::Foreign | Self::Delayed | Self::SeveralSources => matches!(duty, Lead | LeadByForce | Lend),
             Self::NoBinlog => matches!(duty, Lead | LeadByForce | Lend | Feed),
             Self::Filtered => matches!(duty, Lead | Lend | Read),
-            Self::IgnoresSource => matches!(duty, Lead | Lend | Feed | Read),
+            Self::IgnoresSource | Self::SharesServerId | Self::HiddenDifferences => {
+                matches!(duty, Lead | Lend | Feed | Read)
+            }
             Self::FilteredBinlog | Self::Errant => matches!(duty, Lead | Lend | Feed),
             Self::Grouped => matches!(duty, Lead | LeadByForce),
             Self::Maintenance | Self::Offline => matches!(duty, Lead | LeadByForce | Feed | Read),
@@ -157,8 +167,10 @@ impl Picture {
             Doubt::NoBinlog => instance.binlog.is_none(),
             Doubt::Filtered => is_filtered.unwrap_or_else(|| self.is_filtered(key)),
             Doubt::IgnoresSource => self.ignores_source(key, instance),
+            Doubt::SharesServerId => registry.shares_server_id(key, instance),
+            Doubt::HiddenDifferences => server.has_hidden_differences,
             Doubt::FilteredBinlog => self.has_own_binlog_filters(key, instance),
-            Doubt::Errant => is_errant.unwrap_or_else(|| !self.errant(key).without(&self.emptied(key)).is_empty()),
+            Doubt::Errant => is_errant.unwrap_or_else(|| self.has_errant_data(key)),
             Doubt::Grouped => instance.group.is_some(),
             Doubt::Maintenance => server.maintenance.is_some(),
             Doubt::Offline => instance.is_offline,
@@ -193,6 +205,13 @@ impl Picture {
     pub(crate) fn before_rewind(&self, key: &InstanceKey) -> Option<Gtids> {
         let is_accepted = self.registry.server(key)?.maintenance.is_some();
         self.registry.before_rewind(key, &self.sightings).filter(|_| !is_accepted)
+    }
+
+    /// Whether a primary is known to have all that it ever had.
+    pub(crate) fn is_whole(&self, key: &InstanceKey) -> bool {
+        self.replica_ahead_of(key).is_none()
+            && self.before_rewind(key).is_none()
+            && self.registry.missing_witness(key, &self.sightings).is_none()
     }
 
     /// Whether an operator has said that it must never be promoted.

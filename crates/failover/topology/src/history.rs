@@ -4,8 +4,6 @@ use std::sync::Arc;
 
 use crate::Gtids;
 
-/// The shortest time between two samples.
-const SPACING_MS: u64 = 1_000;
 /// With this many, the samples of a month are less than a factor of two apart in age.
 const SAMPLES_MAX: usize = 32;
 
@@ -15,8 +13,11 @@ const SAMPLES_MAX: usize = 32;
 pub(crate) struct History(Arc<[(u64, Arc<Gtids>)]>);
 
 impl History {
+    /// The shortest time between two samples.
+    pub(crate) const SPACING_MS: u64 = 1_000;
+
     pub(crate) fn add(&mut self, executed: &Gtids, at_ms: u64) {
-        if self.0.last().is_some_and(|(last_ms, last)| at_ms < last_ms + SPACING_MS || **last == *executed) {
+        if self.0.last().is_some_and(|(last_ms, last)| at_ms < last_ms + Self::SPACING_MS || **last == *executed) {
             return;
         }
         let mut samples = self.0.to_vec();

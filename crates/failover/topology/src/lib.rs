@@ -15,6 +15,7 @@
 //! **Invariants**
 //! - A server counts as dead only if a majority of observers can't reach it and none of its replicas hears it.
 //! - A server is promoted, moved or published only if it answers and [no doubt](Picture::doubt) bars that.
+//! - A semi-synchronous cluster fails over only while the registry says that it is [protected](Protection).
 //! - No relay log is discarded unless the new primary has committed everything in it, or the policy allows the loss.
 //! - No server is made writable while a different one is known to take writes, and each promotion says what it loses.
 //! - Whatever a recovery asks for may be done twice, so the next leader can repeat the last step.
@@ -41,6 +42,7 @@ mod outage;
 mod picture;
 mod policy;
 mod problems;
+mod protection;
 mod reaction;
 mod rebuild;
 mod recovery;
@@ -49,6 +51,7 @@ mod review;
 mod setup;
 mod sighting;
 mod upkeep;
+mod writers;
 
 pub use analysis::{Code, Counts, Finding, Remedy, Role, Warning, analyse};
 pub use assignment::{Target, assign};
@@ -63,8 +66,9 @@ pub use machine::{Event, TaskResult, Work};
 pub use observations::{Observations, ObserverId, Opinion, Probed, RecordedVote, Report};
 pub use outage::outage;
 pub use picture::{Hearing, Picture};
-pub use policy::{ClusterFilter, Loss, Policy, Reach};
+pub use policy::{ClusterFilter, Policy, Reach};
 pub use problems::{Onsets, Problem, Severity, problems};
+pub use protection::Protection;
 pub use reaction::{Hindrance, Request, forecast, hindrance, react, requested};
 pub use rebuild::{RebuildPlan, Surplus, due_rebuilds, plan_rebuild};
 pub use recovery::{Acknowledgement, Fate, HookKind, Kind, Member, Recovery};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{Cluster, Duty, Instance, InstanceKey, Picture, Policy, Verdict};
+use crate::{Cluster, Duty, Instance, InstanceKey, Picture, Policy, Symptom, Verdict};
 
 /// How much older than `lag_max` the proof may be that a replica is fresh, in probe intervals. Both servers are probed at
 /// their own times, and the primary's transactions are only sampled.
@@ -15,7 +15,8 @@ pub struct Listing {
     pub is_replica: bool,
 }
 
-/// The servers that are to be published. `before` says how one is published now: it stays so while that can't be judged.
+/// The servers that are to be published. `before` says how one is published now: it stays so while that can't be judged. A
+/// primary stands in for its replicas while none is fresh.
 pub fn listings<'a>(
     picture: &'a Picture,
     policy: &Policy,
@@ -23,25 +24,42 @@ pub fn listings<'a>(
 ) -> BTreeMap<&'a InstanceKey, Listing> {
     let mut listings = BTreeMap::new();
     let mut with_replicas = BTreeSet::new();
+    let mut refusing = Vec::new();
     for (key, _) in picture.registry.servers() {
         let Some(cluster) = picture.registry.cluster_of(key).filter(|it| it.primary != *key) else { continue };
         if serves_reads(key, cluster, picture, policy).unwrap_or_else(|| before(key, cluster).is_replica) {
             listings.insert(key, Listing { is_primary: false, is_replica: true });
             with_replicas.insert(cluster.id);
+        } else if refuses_us(key, picture) && is_in_service(key, picture) && before(key, cluster).is_replica {
+            refusing.push((key, cluster.id));
         }
     }
+    // When our password changes, the replicas still serve applications. They can't be judged, so fresh ones come first.
+    let refusing: Vec<_> = refusing.into_iter().filter(|(_, cluster)| !with_replicas.contains(cluster)).collect();
+    for (key, cluster) in refusing {
+        listings.insert(key, Listing { is_primary: false, is_replica: true });
+        with_replicas.insert(cluster);
+    }
     for cluster in picture.registry.clusters().filter(|it| it.is_confirmed || before(&it.primary, it).is_primary) {
-        let is_replica = policy.reads_fall_back && !with_replicas.contains(&cluster.id);
+        let is_replica = !with_replicas.contains(&cluster.id);
         listings.insert(&cluster.primary, Listing { is_primary: true, is_replica });
     }
     listings
 }
 
+fn refuses_us(key: &InstanceKey, picture: &Picture) -> bool {
+    picture.current(key).is_none() && matches!(picture.verdict(key), Verdict::Suspected(Symptom::Refusing, _))
+}
+
+fn is_in_service(key: &InstanceKey, picture: &Picture) -> bool {
+    picture.is_member(key)
+        && picture.registry.server(key).is_some_and(|it| it.downtime.is_none() && it.maintenance.is_none())
+}
+
 /// Whether a replica is fit and fresh; `None` if that can't be told now.
 fn serves_reads(key: &InstanceKey, cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<bool> {
     if picture.verdict(key) == Verdict::Unknown {
-        let server = picture.registry.server(key)?;
-        return (!picture.is_member(key) || server.downtime.is_some() || server.maintenance.is_some()).then_some(false);
+        return (!is_in_service(key, picture)).then_some(false);
     }
     let Some(instance) = picture.current(key).filter(|_| picture.doubt(key, Duty::Read).is_none()) else {
         return Some(false);

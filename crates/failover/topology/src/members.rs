@@ -101,15 +101,15 @@ impl Member {
     /// Adds what the picture says about it, as a replica of `source`.
     fn found(mut self, key: &InstanceKey, source: &InstanceKey, picture: &Picture) -> Self {
         self.fate = if picture.current(key).is_some() { Fate::Undecided } else { Fate::Stray };
-        let emptied = picture.emptied(key);
-        (self.rule, self.errant) = (picture.rule(key), picture.errant(key).without(&emptied).union(&self.errant));
+        let harmless = picture.harmless(key);
+        (self.rule, self.errant) = (picture.rule(key), picture.errant(key).without(&harmless).union(&self.errant));
         self.is_foreign = picture.is_primary(key);
         self.shares_filters = !picture.is_filtered(key);
         self.is_co_primary = picture.co_primary(source) == Some(key);
-        if let Some((instance, (channel, stream))) = picture.instance(key).zip(picture.stream(key, source)) {
+        if let Some((instance, channel)) = picture.instance(key).zip(picture.channel(key, source)) {
             self.channel.clone_from(&channel.name);
             self.was_replicating = channel.receiver == Thread::Running && channel.applier == Thread::Running;
-            (self.was_receiving, self.received_ms) = (channel.receiver != Thread::Stopped, stream.moved_ms);
+            self.was_receiving = channel.receiver != Thread::Stopped;
             // What an earlier try has left stopped was not stopped on purpose.
             let left = picture.registry.server(key).filter(|it| it.left_stopped.as_ref() == Some(&channel.name));
             self.is_paused = channel.is_paused() && left.is_none_or(|server| server.is_left_paused);
@@ -129,8 +129,8 @@ impl Member {
             }
             // MariaDB shows its own writes in a channel's position, too.
             let received = instance.executed.clone().union(&channel.received).without(&self.errant);
-            // There, an emptied table takes a number that the primary uses too.
-            let received = received.without(&instance.emptied.select_entries(|_, _, _| true));
+            // There, a harmless transaction takes a number that the primary uses too.
+            let received = received.without(&instance.harmless.select_entries(|_, _, _| true));
             self.received = Some(received.union(&self.received.take().unwrap_or_default()));
         }
         if self.donor.is_none() && !self.is_indirect {

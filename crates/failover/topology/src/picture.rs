@@ -28,6 +28,8 @@ pub struct Picture {
     /// What is seen, by name.
     pub sightings: BTreeMap<InstanceKey, Sighting>,
     pub now_ms: u64,
+    /// What would make the failover of a cluster fail although no probe shows it, such as a missing privilege.
+    pub obstacles: Arc<BTreeMap<ClusterId, String>>,
     /// The replicas of each server, on any channel.
     replicas: BTreeMap<InstanceKey, Vec<InstanceKey>>,
     /// The servers that have just ceased to be primaries.
@@ -62,7 +64,7 @@ impl Picture {
         let recent =
             registry.recoveries().filter(|it| it.promoted_ms.is_some_and(|at_ms| now_ms < at_ms + EVICTION_MS));
         let evicting = recent.map(|recovery| recovery.failed.clone()).collect();
-        let mut picture = Self { registry, sightings, now_ms, replicas: BTreeMap::new(), evicting };
+        let mut picture = Self { registry, sightings, now_ms, evicting, ..Self::default() };
         let mut replicas: BTreeMap<InstanceKey, Vec<InstanceKey>> = BTreeMap::new();
         for (key, _) in picture.registry.servers() {
             for source in picture.sources(key) {

@@ -11,8 +11,6 @@ pub struct Policy {
     /// How long a probe may take as a whole. A server that is slower than this for most observers counts as down, if
     /// its replicas agree. Default 2 s.
     pub probe_timeout_ms: u64,
-    /// How many observers probe a database server that is not suspected. At least 2, which is the default.
-    pub observers: usize,
     /// How long a primary may commit nothing, with heartbeat writes waiting, before it counts as hung. Default 10 s.
     pub stall_ms: u64,
     /// The lag up to which a replica counts as healthy and is published. Default 10 s.
@@ -25,38 +23,36 @@ pub struct Policy {
     pub never_recovered: Vec<Regex>,
     /// Servers that are never promoted.
     pub never_promoted: Vec<Regex>,
+    /// Replicas that may be sent our password, besides those that are trusted anyway.
+    pub trusted: Vec<Regex>,
     /// Aliases for clusters whose primary's `host:port` matches. The first match counts.
     pub aliases: Vec<(Regex, String)>,
     /// The clusters whose primary is replaced without being asked. Default: none.
     pub recover_primaries: Vec<ClusterFilter>,
     /// The clusters in which the replicas of a dead replica are moved without being asked. Default: none.
     pub recover_intermediates: Vec<ClusterFilter>,
-    /// The clusters in which no commit is acknowledged before a replica has it, whichever server is the primary. Default:
-    /// none.
+    /// Those of `recover_primaries` that are not made semi-synchronous. Default: none.
+    pub asynchronous: Vec<ClusterFilter>,
+    /// The clusters whose primary never commits without a replica. Default: none.
     pub require_semi_sync: Vec<ClusterFilter>,
     /// The clusters in which a diverged or empty server is rebuilt without being asked. Default: none.
     pub rebuild_diverged: Vec<ClusterFilter>,
     /// How long a primary must have been down before it is replaced without being asked. Default 0.
     pub delay_ms: u64,
-    /// Whether the primary is published as a replica while its cluster has no fresh one. Default: no.
-    pub reads_fall_back: bool,
-    /// Whether a primary that is found read-only is made writable. Default: no.
-    pub recovers_read_only: bool,
-    /// Whether a replica that is found writable is made read-only. Default: no.
-    pub enforces_read_only: bool,
+    /// Whether any read-only primary is made writable, if orchestrator's file says. By default, only one that a restart
+    /// or its lease has closed is.
+    pub recovers_read_only: Option<bool>,
     /// Whether the primaries of all clusters get heartbeat writes, and not only those of `recover_primaries`. Default: no.
     pub writes_everywhere: bool,
-    /// Whether a primary that waits for semi-synchronous replicas gets more of them. Default: no.
-    pub recovers_semi_sync: bool,
+    /// Whether a primary that waits for semi-synchronous replicas gets more of them, if orchestrator's file says. By
+    /// default, those of `recover_primaries` do.
+    pub recovers_semi_sync: Option<bool>,
     /// Whether a primary also loses the semi-synchronous replicas that it does not wait for. Default: no.
     pub enforces_semi_sync_count: bool,
     /// How long after a recovery its cluster gets no other, unless somebody acknowledges it. Default 1 hour.
     pub block_ms: u64,
-    /// What an automatic promotion may lose of what replicas have received. Default: nothing.
-    pub loss_max: Loss,
-    /// How many transactions it may lose in all, counting those that only the old primary was seen to have. Default: any
-    /// number.
-    pub promotion_loss_max: Option<u64>,
+    /// How many transactions an automatic promotion in an asynchronous cluster may be known to lose. Default 0.
+    pub loss_max: u64,
     /// The lag from which a candidate is not promoted automatically. Default: none.
     pub promotion_lag_max_s: Option<u64>,
     /// Whether only the other co-primary may replace one that has failed. By default it is merely preferred.
@@ -65,14 +61,10 @@ pub struct Policy {
     pub reach: Reach,
     /// How long a candidate may make no progress with its relay log before the next one is tried. Default 30 s.
     pub drain_patience_ms: u64,
-    /// Whether sessions that block a candidate's applier are killed. Otherwise they are only named. Default: yes.
-    pub kills_blockers: bool,
     /// How long running writes may take to end in a graceful takeover. Default 2 s.
     pub grace_ms: u64,
     /// The largest lag of a candidate for a graceful takeover, which is about how long nobody can write. Default 20 s.
     pub takeover_lag_max_s: u64,
-    /// Whether an old primary that returns becomes a replica, if the new one has all its transactions. Default: yes.
-    pub rejoins: bool,
     /// Whether replicas that can't follow the new primary are detached from the old one. Default: yes.
     pub detaches_lost: bool,
     /// How long a registered promotion rule or pool lasts. Default 1 hour.
@@ -85,52 +77,36 @@ impl Default for Policy {
         Self {
             probe_interval_ms: 1_000,
             probe_timeout_ms: 2_000,
-            observers: 2,
             stall_ms: 10_000,
             lag_max_s: 10,
             forget_after_ms: 240 * HOUR_MS,
             ignored: Vec::new(),
             never_recovered: Vec::new(),
             never_promoted: Vec::new(),
+            trusted: Vec::new(),
             aliases: Vec::new(),
             recover_primaries: Vec::new(),
             recover_intermediates: Vec::new(),
+            asynchronous: Vec::new(),
             require_semi_sync: Vec::new(),
             rebuild_diverged: Vec::new(),
             delay_ms: 0,
-            reads_fall_back: false,
-            recovers_read_only: false,
-            enforces_read_only: false,
+            recovers_read_only: None,
             writes_everywhere: false,
-            recovers_semi_sync: false,
+            recovers_semi_sync: None,
             enforces_semi_sync_count: false,
             block_ms: HOUR_MS,
-            loss_max: Loss::Nothing,
-            promotion_loss_max: None,
+            loss_max: 0,
             promotion_lag_max_s: None,
             promotes_only_co_primary: false,
             reach: Reach::Anywhere,
             drain_patience_ms: 30_000,
-            kills_blockers: true,
             grace_ms: 2_000,
             takeover_lag_max_s: 20,
-            rejoins: true,
             detaches_lost: true,
             registration_ttl_ms: HOUR_MS,
         }
     }
-}
-
-/// How much of what replicas have received a promotion may lose, if it can't be saved.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Loss {
-    /// Nothing: there is no new primary until it can be saved, or somebody forces a failover. The exception is the last
-    /// moment's transactions on a replica that is set up so that it can never pass them on, such as a delayed one.
-    Nothing,
-    /// This many transactions. Needs GTIDs.
-    Transactions(u64),
-    /// What arrived in this many seconds after the candidate's last transaction.
-    Seconds(u64),
 }
 
 /// How far from the old primary the new one may be.

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::{ClusterId, Code, Finding, Hindrance, InstanceKey, Picture, Policy, Standing, Thread, hindrance, outage};
+use crate::{
+    Cluster, ClusterId, Code, Finding, Hindrance, InstanceKey, Picture, Policy, Standing, Thread, Verdict, forecast,
+    hindrance, outage,
+};
 
 /// How bad a problem is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +31,9 @@ pub struct Problem {
 }
 
 impl Problem {
+    /// The code for a cluster whose primary works, and would not be replaced if it died.
+    pub const NO_FAILOVER: &str = "NoFailover";
+
     fn new(severity: Severity, code: &'static str, server: &InstanceKey, text: impl Into<String>) -> Self {
         Self { severity, code, server: server.clone(), recovery: None, text: text.into() }
     }
@@ -67,7 +73,26 @@ pub fn problems<'a>(
     });
     let watched = picture.registry.servers().filter(|(_, server)| server.maintenance.is_none());
     let of_replicas = watched.filter_map(|(key, server)| Some((server.cluster?, of_replica(key, picture, policy)?)));
-    outages.chain(analysed).chain(of_replicas)
+    let unready = picture.registry.clusters().filter_map(|it| Some((it.id, unready(it, picture, policy)?)));
+    outages.chain(analysed).chain(of_replicas).chain(unready)
+}
+
+fn unready(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<Problem> {
+    let key = &cluster.primary;
+    let is_ours = cluster.is_selected(&policy.recover_primaries) && picture.group_kind(key).is_none();
+    if !is_ours || picture.registry.active_recovery(cluster.id).is_some() {
+        return None;
+    }
+    let text = match picture.sightings.get(key)?.error.as_ref().filter(|_| picture.current(key).is_none()) {
+        // The analysis reports a primary that is down.
+        Some(_) if matches!(picture.verdict(key), Verdict::Down(..)) => return None,
+        Some(error) => format!("The primary can't be probed, so it may not be replaced if it dies: {error}"),
+        None => match forecast(cluster, picture, policy) {
+            Ok(_) => format!("A failover may fail: {}", picture.obstacles.get(&cluster.id)?),
+            Err(reason) => format!("If the primary died now, it would not be replaced: {reason}"),
+        },
+    };
+    Some(Problem::new(Severity::Warning, Problem::NO_FAILOVER, key, text))
 }
 
 fn of_analysis(finding: &Finding, picture: &Picture) -> impl Iterator<Item = Problem> {
@@ -97,7 +122,7 @@ fn blocked(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<Prob
         Hindrance::Busy(_) => return None,
         Hindrance::Blocked(id) | Hindrance::Failed(id) => Some(id),
         Hindrance::Disabled | Hindrance::NotSelected | Hindrance::Downtime | Hindrance::Rival(_) => None,
-        Hindrance::Unseen | Hindrance::Delayed(_) => None,
+        Hindrance::Unseen | Hindrance::Unprotected | Hindrance::Delayed(_) => None,
     };
     let text = format!("Recovery is blocked: {hindrance}");
     Some(Problem { recovery, ..Problem::new(Severity::Critical, "RecoveryBlocked", &finding.key, text) })
@@ -106,6 +131,9 @@ fn blocked(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<Prob
 /// The analysis looks for what calls for a failover, and so ignores a single replica that is behind.
 fn of_replica(key: &InstanceKey, picture: &Picture, policy: &Policy) -> Option<Problem> {
     let instance = picture.current(key)?;
+    if picture.is_second_writer(key, policy) {
+        return Some(Problem::new(Severity::Critical, "WritableReplica", key, "The replica takes writes"));
+    }
     let Some(broken) = instance.channels.iter().find(|it| [it.receiver, it.applier] != [Thread::Running; 2]) else {
         let limit_s = policy.lag_max_s.saturating_add(instance.channel()?.delay_s);
         let lag_s = instance.lag_s().filter(|lag_s| *lag_s > limit_s)?;

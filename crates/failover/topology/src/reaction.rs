@@ -32,6 +32,11 @@ pub enum Hindrance {
     /// Nothing is known about it. It may be one node of a group that still takes writes.
     #[error("the primary has never answered; force-master-failover replaces it all the same")]
     Unseen,
+    /// The primary may have acknowledged commits that no replica has.
+    #[error(
+        "no replica acknowledges the primary's commits, so a failover could lose some; force-master-failover accepts that"
+    )]
+    Unprotected,
     /// The policy's delay has this many seconds left.
     #[error("the failover is delayed for another {0} s")]
     Delayed(u64),
@@ -43,7 +48,7 @@ pub enum Hindrance {
     Failed(u64),
 }
 
-/// An operator's wish for a recovery. No [`Hindrance`] applies, except `Busy` and `Rival`.
+/// An operator's wish for a recovery. No [`Hindrance`] applies, except `Busy`, `Rival` and, without force, `Unprotected`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
     /// [`Kind::Failover`] does what the analysis calls for, if anything. The others replace a primary.
@@ -92,6 +97,8 @@ pub fn hindrance(finding: &Finding, picture: &Picture, policy: &Policy) -> Optio
         Some(Hindrance::Rival(rival.clone()))
     } else if is_failover && registry.server(&finding.key)?.server_id == 0 && picture.instance(&finding.key).is_none() {
         Some(Hindrance::Unseen)
+    } else if is_failover && is_unprotected(finding, cluster, picture, policy) {
+        Some(Hindrance::Unprotected)
     } else if let Some(recent) = earlier().find(blocks) {
         Some(Hindrance::Blocked(recent.id))
     } else if is_failover && delay_ms > 0 {
@@ -99,6 +106,14 @@ pub fn hindrance(finding: &Finding, picture: &Picture, policy: &Policy) -> Optio
     } else {
         failures.first().filter(|last| since_end_ms(last) < pause_ms).map(|last| Hindrance::Failed(last.id))
     }
+}
+
+/// Whether nobody can tell what a failover of a semi-synchronous cluster would lose. A primary that has come back with less
+/// shows what it has.
+fn is_unprotected(finding: &Finding, cluster: &Cluster, picture: &Picture, policy: &Policy) -> bool {
+    let is_protected = cluster.protection.is_on()
+        && !picture.instance(&cluster.primary).is_some_and(Instance::may_have_committed_alone);
+    cluster.is_meant_to_wait(policy) && !is_protected && finding.code != Some(Code::RewoundPrimary)
 }
 
 /// The server that would be promoted if a cluster's primary died now, or why none would.
@@ -190,6 +205,9 @@ pub fn requested(request: &Request, picture: &Picture, policy: &Policy) -> Resul
             let finding =
                 finding.ok_or_else(|| Refused(format!("Recovery not attempted: {key} is not found to have failed")))?;
             let kind = if finding.remedy == Some(Remedy::Promote) { Kind::Failover } else { Kind::Rehome };
+            if kind == Kind::Failover && is_unprotected(&finding, cluster, picture, policy) {
+                return Err(Refused(Hindrance::Unprotected.to_string()));
+            }
             of_finding(kind, &finding, cluster, picture)
         }
     };

@@ -144,7 +144,7 @@ fn acknowledges(key: &InstanceKey, cluster: &Cluster, picture: &Picture) -> bool
 fn would_wait_without(key: &InstanceKey, cluster: &Cluster, picture: &Picture) -> bool {
     let others =
         picture.replicas(&cluster.primary).iter().filter(|it| *it != key && acknowledges(it, cluster, picture));
-    let sync = picture.current(&cluster.primary).map(|primary| &primary.semi_sync);
+    let sync = picture.current(&cluster.primary).filter(|_| !cluster.may_go_alone()).map(|it| &it.semi_sync);
     sync.is_some_and(|it| it.is_source_enabled && it.is_source_active && others.count() < it.wait_count as usize)
 }
 

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantArray};
 
 use crate::{
-    ChannelOptions, Events, Gtids, Instance, InstanceKey, Position, PromotionRule, RecordedVote, Resume, SemiSync,
+    ChannelOptions, Events, Gtids, Instance, InstanceKey, Position, PromotionRule, Protection, RecordedVote, Resume,
+    SemiSync,
 };
 
 /// The most lines in the log of a recovery. Beyond that, those in the middle are dropped.
@@ -123,7 +124,16 @@ pub struct Recovery {
     /// When it was last seen before the recovery, and how its commits waited then. It may come back with other settings.
     #[serde(default)]
     pub(crate) last_seen: Option<(u64, SemiSync)>,
-    /// Whether the successor must not acknowledge a commit before a replica has it.
+    /// Whether the successor's commits are to wait for a replica.
+    #[serde(default)]
+    pub(crate) is_synchronous: bool,
+    /// That of the cluster from the promotion on.
+    #[serde(default)]
+    pub(crate) protection: Protection,
+    /// Whether the successor was proven to have every commit that the old primary had acknowledged.
+    #[serde(default)]
+    pub(crate) had_all_acknowledged: bool,
+    /// Whether the successor's commits wait even if no replica can acknowledge.
     #[serde(default)]
     pub(crate) requires_semi_sync: bool,
     /// When the successor became the primary.
@@ -184,8 +194,6 @@ pub struct Member {
     pub(crate) received: Option<Gtids>,
     /// How far it was ever seen to have received the failed server's binary log.
     pub(crate) position: Position,
-    /// When the last of that arrived, if it was seen.
-    pub(crate) received_ms: Option<u64>,
     /// A number that changes when it applies something.
     pub(crate) progress: u64,
     /// Why it can neither be promoted nor pass on what it has.
@@ -324,6 +332,18 @@ impl Recovery {
             Step::RollBack | Step::Reopen | Step::Done => false,
         };
         is_past_hooks && self.kind != Kind::Rehome && !self.is_promoted
+    }
+
+    /// Whether it relies on its cluster's [`Protection`] staying as it is, or changes how commits wait.
+    pub(crate) fn holds_protection(&self) -> bool {
+        match self.step {
+            _ if self.kind == Kind::Rehome => false,
+            Step::Hook(kind, _) => kind <= HookKind::Fence && self.kind != Kind::Takeover,
+            Step::Prepare | Step::Verify | Step::Done => false,
+            // A replica that can't be moved must not hold up the successor's commits.
+            Step::Repoint | Step::Restart if self.is_promoted => self.protection == Protection::Ending,
+            _ => true,
+        }
     }
 
     /// A name that no recovery of any other installation is likely to have.

@@ -13,7 +13,7 @@ pub struct Review {
     pub successor: Result<InstanceKey, RecoveryError>,
     /// Whether it would get a new primary, from us or from its group.
     pub would_fail_over: bool,
-    /// Whether a former primary may be taking writes too.
+    /// Whether a former primary or a replica may be taking writes too.
     pub is_unfenced: bool,
     /// What would make a failover fail, or lose what it is meant to keep.
     pub problems: Vec<String>,
@@ -36,7 +36,7 @@ pub fn review(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Review {
         outage: outage(cluster, picture, policy),
         would_fail_over: successor.is_ok() || would_elect,
         successor,
-        is_unfenced: servers().any(|key| picture.is_unfenced(key)),
+        is_unfenced: servers().any(|key| picture.is_unfenced(key) || picture.is_second_writer(key, policy)),
         problems: Vec::new(),
         risks: Vec::new(),
     };
@@ -45,7 +45,13 @@ pub fn review(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Review {
     }
     if let Some(primary) = picture.current(key).filter(|it| it.group.is_none()) {
         review.add_primary(primary, cluster, picture);
+        review.add_protection(primary, cluster);
         review.add_acknowledgers(cluster, picture);
+    }
+    if let Some(alias) = cluster.declined_alias.as_ref().filter(|_| !cluster.is_alias_fixed) {
+        review.risks.push(format!(
+            "{key}: it would be called {alias}, but a different cluster had that alias. Remedy: set-cluster-alias"
+        ));
     }
     review
 }
@@ -73,8 +79,14 @@ impl Review {
             };
             self.risks.push(format!("{key}: {doubt}. Remedy: {rebuild}{by_hand}"));
         }
-        if let Some(doubt @ Doubt::IgnoresSource) = picture.doubt(key, Duty::Read) {
-            self.problems.push(format!("{key}: {doubt}, so it skips writes. Remedy: {rebuild}"));
+        match picture.doubt(key, Duty::Read) {
+            Some(doubt @ (Doubt::IgnoresSource | Doubt::SharesServerId)) => {
+                self.problems.push(format!("{key}: {doubt}, so it skips writes. Remedy: change that, then {rebuild}"));
+            }
+            Some(doubt @ Doubt::HiddenDifferences) => self.problems.push(format!(
+                "{key}: {doubt}. Remedy: {rebuild}, or begin-maintenance and end-maintenance if its data is right"
+            )),
+            _ => {}
         }
         if instance.semi_sync.lacks_acknowledgers() && instance.is_read_only {
             self.problems.push(format!(
@@ -82,14 +94,12 @@ impl Review {
                  disable-semi-sync-master -i {key}"
             ));
         }
-        let errant = picture.errant(key);
-        if !errant.is_empty() {
-            self.risks.push(format!(
-                "{key}: it has errant transactions ({errant}). Remedy: {rebuild}, or gtid-errant-reset-master"
-            ));
+        if picture.has_errant_data(key) {
+            self.risks.push(format!("{key}: it has errant transactions ({}). Remedy: {rebuild}", picture.errant(key)));
         }
         if !instance.is_read_only && !picture.is_ruled_out(key, policy) {
-            self.risks.push(format!("{key}: it is writable, and not the primary. Remedy: SET GLOBAL read_only = ON"));
+            let list = if picture.is_second_writer(key, policy) { &mut self.problems } else { &mut self.risks };
+            list.push(format!("{key}: it is writable, and not the primary. Remedy: SET GLOBAL read_only = ON"));
         }
         let successor =
             self.successor.as_ref().ok().filter(|it| *it != key && picture.channel(key, &cluster.primary).is_some());
@@ -97,6 +107,34 @@ impl Review {
             let obstacle = instance.obstacle_to_following(source);
             self.risks.extend(obstacle.map(|obstacle| format!("{key}: it could not follow {successor}: {obstacle}")));
         }
+    }
+
+    fn add_protection(&mut self, primary: &Instance, cluster: &Cluster) {
+        let sync = &primary.semi_sync;
+        let (list, text) = match cluster.is_synchronous {
+            true if !sync.is_available => (
+                &mut self.problems,
+                "it has no semi-synchronous replication. Remedy: load its plugins on every server, or list the cluster in \
+                 failover.asynchronous",
+            ),
+            true if !cluster.protection.is_on() => (
+                &mut self.problems,
+                "no replica acknowledges its commits. Remedy: let one replicate that can be promoted and, on MySQL, has the \
+                 semi-sync plugins",
+            ),
+            true => return,
+            false if !sync.is_source_enabled => (
+                &mut self.risks,
+                "a failover loses the commits that no replica has received yet. Remedy: select the cluster in \
+                 recover_primaries, and not in asynchronous",
+            ),
+            false if !sync.is_source_active => (
+                &mut self.problems,
+                "semi-synchronous replication has lapsed, so a failover loses commits. Remedy: let a replica acknowledge",
+            ),
+            false => return,
+        };
+        list.push(format!("{}: {text}", cluster.primary));
     }
 
     /// Under `require_semi_sync`, a successor commits nothing until it has replicas that acknowledge.
@@ -138,14 +176,6 @@ impl Review {
         }
         if let Writes::Refused(reason) = &primary.writes {
             problem(format!("a hang would go unnoticed, since heartbeat writes fail: {reason}"));
-        }
-        if sync.is_source_enabled && !sync.is_source_active {
-            problem("semi-synchronous replication has lapsed, so a failover loses commits. Remedy: let a replica acknowledge".to_owned());
-        } else if cluster.requires_semi_sync && !sync.is_required() {
-            problem(
-                "require_semi_sync does not hold yet. Remedy: load the plugins, and add a replica that can be promoted"
-                    .to_owned(),
-            );
         }
         for replica in picture.silent_acknowledgers(cluster) {
             problem(format!(

@@ -1,7 +1,7 @@
 //! Makes the record with which a recovery, or its rehearsal, begins.
 
 use crate::recovery::{Kind, Recovery, Step};
-use crate::{Cluster, Events, InstanceKey, Picture, Policy, RecoveryError, members};
+use crate::{Cluster, Events, InstanceKey, Picture, Policy, Protection, RecoveryError, members};
 
 /// The server that would be promoted if a cluster's primary died now and nothing hindered the recovery.
 pub(crate) fn likely_successor(
@@ -44,7 +44,7 @@ pub(crate) fn new_recovery(kind: Kind, failed: &InstanceKey, cluster: &Cluster, 
         epoch: 0,
         owner: String::new(),
         was_semi_sync: match picture.instance(failed) {
-            _ if cluster.awaits_semi_sync || cluster.was_semi_sync || cluster.requires_semi_sync => true,
+            _ if cluster.awaits_semi_sync || cluster.was_semi_sync || cluster.is_synchronous => true,
             Some(primary) => primary.semi_sync.is_source_enabled,
             None => members.keys().any(acknowledges),
         },
@@ -73,6 +73,9 @@ pub(crate) fn new_recovery(kind: Kind, failed: &InstanceKey, cluster: &Cluster, 
         events: events_of(failed, picture).filter(|_| kind != Kind::Rehome).unwrap_or_default(),
         feeds: feeds.into_iter().flatten().collect(),
         last_seen,
+        is_synchronous: cluster.is_synchronous && kind != Kind::Rehome,
+        protection: Protection::Off,
+        had_all_acknowledged: false,
         requires_semi_sync: cluster.requires_semi_sync && kind != Kind::Rehome,
         promoted_ms: None,
         promoted_with: None,

@@ -40,6 +40,8 @@ pub struct Sighting {
     pub(crate) unacknowledged_since_ms: Option<u64>,
     /// When the first probe began that has found it read-only, if it still is.
     pub(crate) read_only_since_ms: Option<u64>,
+    /// The same for one that has found it writable.
+    pub(crate) writable_since_ms: Option<u64>,
     /// When a heartbeat write was last found waiting for a lock, unless one was committed since.
     pub(crate) blocked_ms: Option<u64>,
     /// What it had while it was writable.
@@ -151,6 +153,7 @@ impl Sighting {
             _ => self.blocked_ms = (new.writes == Writes::Blocked).then_some(at_ms),
         }
         self.read_only_since_ms = self.read_only_since_ms.or(Some(at_ms)).filter(|_| new.is_read_only);
+        self.writable_since_ms = self.writable_since_ms.or(Some(at_ms)).filter(|_| !new.is_read_only);
         if !new.is_read_only {
             self.history.add(&new.passable(), at_ms);
         }

@@ -45,6 +45,8 @@ pub enum LoginError {
     Cleartext,
     #[error("the password can't be encrypted with the server's key; use TLS")]
     UnusableKey,
+    #[error("the server asks for the password itself, and is not trusted with it")]
+    Withheld,
 }
 
 /// Who logs in, and what the client asks for.
@@ -60,6 +62,9 @@ pub struct LoginOptions<'a> {
     pub is_unix_socket: bool,
     /// Whether a server that asks for the plain password gets it.
     pub allows_cleartext: bool,
+    /// Whether the server may only get a proof of the password. That rules out both methods with SHA-2, which ask for the
+    /// password itself after each restart. They fail from the first login, so that this is noticed early.
+    pub withholds_password: bool,
 }
 
 /// The first packet of a server.
@@ -148,6 +153,7 @@ impl<'a> Login<'a> {
             [OK, ..] => Ok(Step::Done),
             [END, rest @ ..] => self.switch(Fields(rest)).map(|()| Step::Send(self.proof())),
             [MORE, ..] if ![CACHING_SHA2, SHA2].contains(&self.method) => Err(LoginError::Malformed),
+            [MORE, ..] if self.options.withholds_password => Err(LoginError::Withheld),
             [MORE, PROOF_ACCEPTED] => Ok(Step::Wait),
             [MORE, PASSWORD_NEEDED] if self.has_tls || self.options.is_unix_socket => Ok(Step::Send(self.password())),
             [MORE, PASSWORD_NEEDED] => Ok(Step::Send(vec![SEND_KEY])),
@@ -162,6 +168,7 @@ impl<'a> Login<'a> {
         let (method, nonce_bytes) = match fields.terminated() {
             NATIVE => (NATIVE, NONCE_BYTES),
             CACHING_SHA2 => (CACHING_SHA2, NONCE_BYTES),
+            SHA2 | CLEARTEXT if self.options.withholds_password => return Err(LoginError::Withheld),
             SHA2 => (SHA2, NONCE_BYTES),
             ED25519 => (ED25519, ED25519_NONCE_BYTES),
             CLEARTEXT if self.options.allows_cleartext => (CLEARTEXT, 0),
@@ -246,6 +253,7 @@ mod tests {
         packet_bytes_max: 0,
         is_unix_socket: false,
         allows_cleartext: false,
+        withholds_password: false,
     };
     const ASK_FOR_CLEARTEXT: &[u8] = b"\xfemysql_clear_password\0aaaaaaaaaaaaaaaaaaaa";
 
@@ -261,6 +269,16 @@ mod tests {
     fn a_bad_key_and_a_request_for_the_plain_password_are_refused() {
         assert_eq!(reply(OPTIONS, b"\x01junk"), Err(LoginError::UnusableKey));
         assert_eq!(reply(OPTIONS, ASK_FOR_CLEARTEXT), Err(LoginError::Cleartext));
+    }
+
+    #[test]
+    fn a_withheld_password_is_sent_by_no_method() {
+        let options =
+            LoginOptions { withholds_password: true, is_unix_socket: true, allows_cleartext: true, ..OPTIONS };
+        for request in [&b"\x01\x04"[..], b"\x01a key", b"\xfesha256_password\0aaaaaaaaaaaaaaaaaaaa", ASK_FOR_CLEARTEXT]
+        {
+            assert_eq!(reply(options, request), Err(LoginError::Withheld));
+        }
     }
 
     #[test]

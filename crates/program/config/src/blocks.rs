@@ -54,6 +54,15 @@ pub(crate) const ADDED_HEADER: &[Field] = &[key("name", Text), key("value", Text
 /// `failover.aliases = [{ }]`.
 pub(crate) const ALIAS: &[Field] = &[key("alias", Text), key("pattern", Text)];
 
+/// `failover.database.accounts = [{ }]`.
+pub(crate) const DATABASE_ACCOUNTS: &[Field] = &[
+    key("password", Text),
+    key("pattern", Text),
+    key("replication_password", Text),
+    key("replication_user", Text),
+    key("user", Text),
+];
+
 /// `failover.routes = [{ }]`.
 pub(crate) const ROUTE: &[Field] =
     &[key("address", Text), key("cluster", Text), key("primary_port", Int), key("replica_port", Int)];

@@ -19,6 +19,7 @@ use quorate_base::schema::catalog::{CHECK_DEFINITION, SERVICE};
 use quorate_base::schema::{OBJECT, TEXT_MAP, TEXTS};
 
 use self::Treatment::{NoEffect, NoEffectIf, Refused, RefusedUnless, Served, WarnedThat};
+pub(crate) use self::failover::OF_ORCHESTRATOR;
 pub use self::reload::{RELOADED, is_for_bootstrap, is_own_certificate, is_reloaded, needs_manual_reload};
 use super::blocks;
 

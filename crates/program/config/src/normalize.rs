@@ -27,6 +27,7 @@ const ALLOW_LISTS: &[&str] = &["http_config.allow_write_http_from", "serf_lan_al
 
 /// Lists of regular expressions. An empty one matches everything, as in orchestrator.
 const PATTERN_LISTS: &[&str] = &[
+    "failover.asynchronous",
     "failover.ignore",
     "failover.never_promote",
     "failover.never_recover",
@@ -34,6 +35,7 @@ const PATTERN_LISTS: &[&str] = &[
     "failover.recover_intermediates",
     "failover.recover_primaries",
     "failover.require_semi_sync",
+    "failover.trusted_hosts",
 ];
 
 /// Whether every character of a key's value counts. A data directory with a space at its end may already hold data. A

@@ -51,6 +51,10 @@ pub(super) fn add_to(merged: &mut Merged, findings: &mut Findings) {
     if merged.contains_key("failover.database.credentials_file") {
         translated.retain(|key, _| !["failover.database.user", "failover.database.password"].contains(key));
     }
+    // The block's own choice of clusters has the block's meaning.
+    if merged.contains_key("failover.recover_primaries") {
+        translated.remove("failover.asynchronous");
+    }
     for (key, entry) in translated {
         merged.entry(key).or_insert(entry);
     }
@@ -84,7 +88,7 @@ impl Given {
     /// What it becomes in the `failover` block.
     fn entries(&self, values: &translate::Values<'_>, findings: &mut Findings) -> Vec<Entry> {
         let translated = match self.setting.fate {
-            Fate::Same(key) => Ok(vec![(key, self.value.clone())]),
+            Fate::Same(key) | Fate::Kept(key) => Ok(vec![(key, self.value.clone())]),
             Fate::Time(key, unit) => Ok(vec![(key, format!("{}{unit}", self.value).into())]),
             Fate::Hooks(key) => translate::hooks(key, &self.value, values),
             Fate::Translated(_, translate) => translate(&self.value, values),
@@ -105,7 +109,9 @@ impl Given {
         // An empty text stands for none, and must not replace what a synonym says.
         let said = translated.into_iter().filter(|(_, value)| value != "");
         said.filter_map(|(key, value)| {
-            Some(Entry::new(keys::find(&format!("failover.{key}"))?, value, self.origin.clone()))
+            let path = format!("failover.{key}");
+            let key = keys::find(&path).or_else(|| keys::OF_ORCHESTRATOR.iter().find(|key| key.path == path))?;
+            Some(Entry::new(key, value, self.origin.clone()))
         })
         .collect()
     }

@@ -36,9 +36,10 @@ pub(super) struct Prepared<'a> {
     tls: Option<Arc<Tls>>,
 }
 
-/// What a reload can replace of the API.
+/// What a reload can replace.
 pub(super) struct Api {
-    /// Its certificates, if it uses TLS.
+    pub(super) databases: Arc<Mysql>,
+    /// The certificates of the API, if it uses TLS.
     pub(super) tls: Option<Arc<Tls>>,
     /// Who may do what.
     pub(super) rules: watch::Sender<quorate_failover_http::Settings>,
@@ -87,7 +88,8 @@ impl<'a> Prepared<'a> {
         let Self { settings, thread, host, databases, consul, listeners, tls } = self;
         let control = settings.control.clone();
         let handler = quorate_failover_http::call_handler();
-        let failover = Failover::start(node.clone(), host.clone(), control, Arc::new(databases), handler, metrics);
+        let databases = Arc::new(databases);
+        let failover = Failover::start(node.clone(), host.clone(), control, databases.clone(), handler, metrics);
         if let Some(consul) = consul {
             host.spawn(failover.clone().mirror(consul));
         }
@@ -102,7 +104,7 @@ impl<'a> Prepared<'a> {
             let rules = rules.subscribe();
             host.spawn(quorate_failover_http::serve(listener, tls, failover.clone(), rules));
         }
-        (Running { thread, _gateway: gateway }, Api { tls, rules })
+        (Running { thread, _gateway: gateway }, Api { databases, tls, rules })
     }
 }
 

@@ -20,7 +20,7 @@ pub(super) struct Prepared {
     thread: Arc<SideThread>,
     /// The machine, with tasks on that thread.
     host: Host,
-    database: Mysql,
+    pub(super) database: Arc<Mysql>,
 }
 
 impl Prepared {
@@ -29,13 +29,13 @@ impl Prepared {
         let thread = Arc::new(SideThread::new("lease"));
         let host = Host { tasks: thread.clone(), ..host.clone() };
         let database = Mysql::new(settings.database.clone(), host.clone()).context("failover.database")?;
-        Ok(Self { lease: settings.lease.clone(), thread, host, database: database.with_reserved_connection() })
+        Ok(Self { lease: settings.lease.clone(), thread, host, database: database.with_reserved_connection().into() })
     }
 
     /// Holds the lease until the thread is stopped.
     pub(super) fn start(self, node: &Handle) -> Arc<SideThread> {
         info!(database = %self.lease.database, ttl = ?self.lease.ttl, "holding the lease of a database");
-        self.host.spawn(self.lease.hold(node.clone(), Arc::new(self.database)));
+        self.host.spawn(self.lease.hold(node.clone(), self.database));
         self.thread
     }
 }

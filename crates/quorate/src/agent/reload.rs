@@ -52,7 +52,7 @@ struct Changeable {
     https: bool,
     /// Whether writes as large as the new limits allow fit into the log files.
     sizes: bool,
-    /// Whether failover runs and still has its block. Only then can the rules of its API be replaced.
+    /// Whether failover or a lease runs, and still has its block. Only then can accounts and the API's rules be replaced.
     failover: bool,
 }
 
@@ -83,6 +83,10 @@ impl Changeable {
         }
         if let Some((now, fresh)) = now.failover.as_mut().zip(fresh.failover) {
             now.api.rules = fresh.api.rules;
+            now.database.adopt_accounts(&fresh.database);
+        }
+        if let Some((now, fresh)) = now.lease.as_mut().zip(fresh.lease) {
+            now.database.adopt_accounts(&fresh.database);
         }
         now.process = ProcessSettings {
             pid_file: now.process.pid_file.take(),
@@ -131,6 +135,8 @@ pub(super) struct Parts {
     pub(super) consul: Consul,
     /// The API of failover, if that runs.
     pub(super) failover: Option<failover::Api>,
+    /// The way to the database whose lease this agent holds.
+    pub(super) leased: Option<Arc<quorate_mysql::Mysql>>,
     /// DNS, if that is served.
     pub(super) dns: Option<quorate_dns::Server>,
     pub(super) telemetry: watch::Sender<TelemetrySettings>,
@@ -312,7 +318,10 @@ impl Reloader {
                     || !self.current.grpc.is_on()
                     || self.current.grpc.tls.is_some() == fresh.grpc.tls.is_some()),
             sizes: proposal_bytes_max(&fresh.limits) <= self.proposal_bytes_max,
-            failover: self.parts.failover.is_some() && fresh.failover.is_some(),
+            failover: match self.parts.failover {
+                Some(_) => fresh.failover.is_some(),
+                None => self.parts.leased.is_some() && fresh.lease.is_some(),
+            },
         }
     }
 
@@ -358,6 +367,10 @@ impl Reloader {
         telemetry.send_replace(self.current.process.telemetry.clone());
         if let Some((api, settings)) = self.parts.failover.as_ref().zip(self.current.failover.as_ref()) {
             api.rules.send_replace(settings.api.rules.clone());
+            api.databases.set_accounts(&settings.database);
+        }
+        if let Some((database, settings)) = self.parts.leased.as_ref().zip(self.current.lease.as_ref()) {
+            database.set_accounts(&settings.database);
         }
     }
 }
@@ -398,7 +411,10 @@ mod tests {
             log_level = "ERR" node_meta { b = "b" } telemetry { metrics_prefix = "b" }
             service { name = "a" } services = [{ name = "b" }]
             check { name = "a" ttl = "1m" } checks = [{ name = "b" ttl = "1m" }]
-            failover { database { user = "a" } api {
+            failover { database {
+              user = "b" password = "b" replication_user = "b" replication_password = "b" credentials_file = "/dev/null"
+              accounts = [{ pattern = "b" password = "c" }]
+            } api {
               allow_anonymous_mutations = true allow_get_mutations = true read_only = true
               status_path = "b" url_prefix = "b"
               proxy_addresses = ["192.0.2.1"] proxy_header = "B" users = [{ name = "b" proxy = true }]

@@ -152,6 +152,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let dns = listening::serve_dns(settings, &node, host, metrics, dns)?;
     let (failover, failover_api) = failover.map(|prepared| prepared.start(&node, metrics)).unzip();
     serve_http(host, http_thread.clone(), &server, http);
+    let leased = lease.as_ref().map(|prepared| prepared.database.clone());
     let lease_thread = lease.map(|prepared| prepared.start(&node));
     let route_thread = routes.start(&node, metrics);
     let failover_tls = failover_api.as_ref().and_then(|api| api.tls.clone());
@@ -166,6 +167,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         tokens: base.tokens.clone(),
         node: node.clone(),
         failover: failover_api,
+        leased,
         log,
         server,
         agent,

@@ -95,6 +95,8 @@ pub enum Code {
     TokensNotSaved,
     /// A copy of another datacenter's data is behind.
     ReplicationFailing,
+    /// A database cluster would get no new primary.
+    NoDatabaseFailover,
     /// Some evidence is missing.
     NotExamined,
     /// A server is running out of disk space.
@@ -196,6 +198,7 @@ impl Code {
             | Self::XdsFailing
             | Self::TokensNotSaved
             | Self::ReplicationFailing
+            | Self::NoDatabaseFailover
             | Self::NotExamined
             | Self::DiskLow
             | Self::DiskSlow

@@ -71,6 +71,8 @@ pub struct ServerReport {
     pub strangers: Vec<Stranger>,
     /// On the leader: why a copy of another datacenter's data is behind, if one is.
     pub replication_problem: Option<String>,
+    /// On the leader: a sentence for each database cluster that would not fail over.
+    pub unready_databases: Vec<String>,
 }
 
 /// A node that gossip has met, but that can't be a member.

@@ -3,6 +3,8 @@
 //! A run has a few episodes. Each does something to the primary, and around that moment to replicas, to the network and
 //! to Quorate's own servers. The properties:
 //!
+//! - `acknowledged`: in two runs of three the cluster is semi-synchronous. Then no commit that a client was told of is lost,
+//!   unless an operator forces a failover.
 //! - `received`: a new primary has all that any replica has received, except a replica that has failed itself.
 //! - `needless`: a primary that works is not replaced.
 //! - `takeover`: in a graceful takeover, the old primary is read-only and has handed over everything, also what a
@@ -11,7 +13,8 @@
 //! - `lease`: in every second run each database has a client agent with a lease. Then no primary that runs is writable
 //!   when another is promoted.
 //! - `published`: what is published changes only to the server that was last promoted.
-//! - `progress`: once only the primary is still broken, a different one is published.
+//! - `progress`: once only the primary is still broken, a different one is published. If Quorate says that this may
+//!   lose commits, an operator forces it. That must not be needed in a cluster that is on record as protected.
 //! - `changes`: a change of the registry whose caller gives up does not make the next one fail.
 //! - `writers`: once all is mended, all recoveries end, only the published server is writable, and each server that has
 //!   nothing of its own has caught up with it.
@@ -29,7 +32,7 @@ use quorate_base::metrics::Registry;
 use quorate_failover::{CallHandler, Controller, Failover, Lease, Settings};
 use quorate_protocol::{BoxFuture, Caller, Consistency};
 use quorate_state::{FORMAT_NEWEST, Index};
-use quorate_topology::{AuditEntry, ClusterFilter, Kind, Policy, PromotionRule, Request, Thread};
+use quorate_topology::{AuditEntry, ClusterFilter, Kind, Policy, PromotionRule, Request, Thread, Verdict};
 use tokio::time::{Instant, sleep, timeout};
 
 use self::model::{Databases, End, Link, Pause, Power, TICK_MS, key_of, number_of};
@@ -51,7 +54,8 @@ pub async fn run(seed: u64, servers: usize, variant: Variant) -> Result<u64, Vio
     let spare = servers..cluster.servers().count();
     cluster.machines.drain(spare);
     cluster.machines.iter_mut().for_each(|machine| machine.format_newest = FORMAT_NEWEST);
-    let world = Shared::new(Databases::new(seed, DATABASES), has_leases, variant);
+    let is_synchronous = variant == Variant::Lapsing || (variant == Variant::Intact && !(seed / 2).is_multiple_of(3));
+    let world = Shared::new(Databases::new(seed, DATABASES), has_leases, is_synchronous, variant);
     let failovers = vec![None; servers];
     let random = fastrand::Rng::with_seed(!seed);
     let mut run = Run {
@@ -90,13 +94,16 @@ struct Run {
     newest: Cell<Index>,
 }
 
-/// Calls a graceful takeover, whatever is asked.
+/// The call for a forced failover.
+const FORCE: Bytes = Bytes::from_static(b"force");
+
+/// Calls a graceful takeover, unless force is asked for.
 struct TakeoverHandler;
 
 impl CallHandler for TakeoverHandler {
-    fn answer(&self, controller: Controller, _: Bytes) -> BoxFuture<'static, Bytes> {
-        let request =
-            Request { kind: Kind::Takeover, key: key_of(0), candidate: None, runs_hooks: true, who: "sim".into() };
+    fn answer(&self, controller: Controller, call: Bytes) -> BoxFuture<'static, Bytes> {
+        let kind = if call == FORCE { Kind::Forced } else { Kind::Takeover };
+        let request = Request { kind, key: key_of(0), candidate: None, runs_hooks: true, who: "sim".into() };
         Box::pin(async move { controller.recover(request).await.map(|_| Bytes::new()).unwrap_or_default() })
     }
 }
@@ -111,6 +118,7 @@ impl Run {
         self.pass(1_500).await?;
         self.purge();
         let primary = self.world.lock().primary;
+        self.strand(primary).await?;
         let is_dead = self.strike(primary);
         for _ in 0..self.random.usize(..4) {
             // Mostly while a recovery is under way.
@@ -131,7 +139,7 @@ impl Run {
     async fn die_after_takeover(&mut self) -> Result<(), Violation> {
         let Some(leader) = self.leader() else { return Ok(()) };
         self.world.lock().is_taking_over = true;
-        let call = self.take_over_at(leader);
+        let call = self.call_at(leader, Bytes::new());
         while call.strong_count() > 0 {
             self.pass(TICK_MS).await?;
         }
@@ -150,9 +158,7 @@ impl Run {
 
     /// Gives up a change of the registry while it is on its way to the log, and makes another.
     async fn abandon_change(&self) -> Result<(), Violation> {
-        let Some(controller) = self.leader().and_then(|it| self.failovers[it].as_ref()?.controller()) else {
-            return Ok(());
-        };
+        let Some(controller) = self.controller() else { return Ok(()) };
         let note = |registry: &mut quorate_topology::Registry, at_ms| {
             registry.note(AuditEntry {
                 at_ms,
@@ -168,12 +174,12 @@ impl Run {
         next.map_err(|error| Violation { property: "changes".to_owned(), what: error.to_string() })
     }
 
-    /// Asks a server for a takeover. What is returned lives as long as the call.
-    fn take_over_at(&self, server: usize) -> Weak<()> {
+    /// Asks a server for a new primary. What is returned lives as long as the call.
+    fn call_at(&self, server: usize, request: Bytes) -> Weak<()> {
         let call = Arc::new(());
         let watch = Arc::downgrade(&call);
         if let Some((failover, life)) = self.failovers[server].clone().zip(self.cluster.machines[server].life()) {
-            life.host.spawn(async move { drop((failover.call(Bytes::new()).await, call)) });
+            life.host.spawn(async move { drop((failover.call(request).await, call)) });
         }
         watch
     }
@@ -189,9 +195,51 @@ impl Run {
         let is_replaced = |run: &Self| {
             run.published().is_some_and(|it| it != primary && run.world.lock().databases.all[it].is_writable)
         };
-        self.until("progress", |run| !is_dead || run.world.lock().has_thawed || is_replaced(run)).await?;
+        let is_over = |run: &Self| !is_dead || run.world.lock().has_thawed || is_replaced(run);
+        let mended_ms = self.controller().map_or(0, |it| it.now_ms());
+        self.until("progress", |run| is_over(run) || run.needs_force(mended_ms)).await?;
+        while let Some(leader) = self.leader().filter(|_| !is_over(self) && self.needs_force(0)) {
+            self.world.lock().is_forced = true;
+            let call = self.call_at(leader, FORCE);
+            self.until("progress", |_| call.strong_count() == 0).await?;
+        }
+        self.until("progress", is_over).await?;
         self.mend_databases(None);
         self.converge().await
+    }
+
+    fn controller(&self) -> Option<Controller> {
+        self.failovers.get(self.leader()?)?.as_ref()?.controller()
+    }
+
+    /// Whether Quorate has said since that time that a failover may lose commits, in a cluster where that is to be expected.
+    fn needs_force(&self, since_ms: u64) -> bool {
+        let Some(picture) = self.controller().map(|it| it.picture()) else { return false };
+        let Some(cluster) = picture.registry.clusters().next() else { return false };
+        let last = picture.registry.recoveries().rfind(|it| it.kind != Kind::Detection);
+        let is_idle = last.is_none_or(|it| it.ended_ms.is_some());
+        if cluster.is_synchronous {
+            return is_idle && !cluster.protection.is_on() && picture.verdict(&cluster.primary) != Verdict::Unknown;
+        }
+        let failure = last.filter(|it| it.started_ms > since_ms).and_then(|it| it.failure.as_ref());
+        is_idle && failure.is_some_and(|reason| reason.ends_with("accepts the loss"))
+    }
+
+    /// Sometimes cuts a semi-synchronous primary off from its replicas for a while, so that it begins to commit alone.
+    async fn strand(&mut self, primary: usize) -> Result<(), Violation> {
+        if !self.world.lock().is_synchronous || self.quirks.bool() {
+            return Ok(());
+        }
+        let cuts = (0..DATABASES).map(|replica| (End::Database(primary), End::Database(replica)));
+        self.world.lock().databases.cuts.extend(cuts);
+        let pause_ms = self.quirks.u64(..6_000);
+        self.pass(pause_ms).await?;
+        if self.quirks.bool() {
+            self.world.lock().databases.cuts.clear();
+            let pause_ms = self.quirks.u64(..3_000);
+            self.pass(pause_ms).await?;
+        }
+        Ok(())
     }
 
     /// Sometimes puts a replica below another, or makes it a co-primary, as an operator would.
@@ -244,13 +292,15 @@ impl Run {
             2 => world.databases.all[primary].power = Power::Frozen,
             3 => world.databases.cuts.extend(observers.chain((0..DATABASES).map(End::Database)).map(cut)),
             4 => world.databases.all[primary].is_stalled = true,
-            5..=6 if self.quirks.u8(..3) == 0 => world.databases.all[primary].awaits_replica = true,
+            5..=6 if !world.is_synchronous && self.quirks.u8(..3) == 0 => {
+                world.databases.all[primary].awaits_replica = true
+            }
             5 => world.databases.cuts.extend(observers.map(cut)),
             6 => world.databases.all[primary].refuses_account = true,
             _ => {
                 (world.is_taking_over, world.privileged) = (true, self.quirks.bool().then_some(primary));
                 let asked = self.random.usize(..self.failovers.len());
-                self.take_over_at(asked);
+                self.call_at(asked, Bytes::new());
             }
         }
         if let Some(agent) = self.cluster.machines.get(self.failovers.len() + primary).filter(|_| choice == 3) {
@@ -298,8 +348,8 @@ impl Run {
             let every = vec![ClusterFilter::parse("*").expect("it is a filter")];
             let policy = Policy {
                 recover_primaries: every.clone(),
-                recover_intermediates: every,
-                recovers_read_only: self.world.lock().has_leases,
+                recover_intermediates: every.clone(),
+                asynchronous: if self.world.lock().is_synchronous { Vec::new() } else { every },
                 block_ms: 0,
                 ..Policy::default()
             };
@@ -351,18 +401,13 @@ impl Run {
         self.pass(2_000).await?;
         let mut world = self.world.lock();
         world.databases.all.iter_mut().for_each(|server| server.pause = Pause::None);
-        world.has_thawed = false;
+        (world.has_thawed, world.is_forced) = (false, false);
         (world.troubled, world.is_taking_over, self.written_to) = ([].into(), false, [world.primary].into());
         Ok(())
     }
 
     fn is_in_order(&self, is_rebuilt: bool) -> bool {
-        let controllers =
-            self.failovers.iter().zip(&self.cluster.machines).filter(|(_, it)| it.node().is_some_and(|it| it.leads()));
-        let Some(picture) = controllers.filter_map(|(it, _)| it.as_ref()?.controller()).next().map(|it| it.picture())
-        else {
-            return false;
-        };
+        let Some(picture) = self.controller().map(|it| it.picture()) else { return false };
         let published = self.published();
         let world = self.world.lock();
         let primary = &world.databases.all[world.primary];
@@ -425,7 +470,7 @@ impl Run {
                 self.written_to.iter().for_each(|server| world.write(*server));
                 world.write_privileged();
             }
-            world.databases.tick();
+            world.tick();
             world.violation.take().map_or(Ok(()), Err)?;
         }
         Ok(())

@@ -13,6 +13,9 @@ pub(super) const TICK_MS: u64 = 20;
 /// How long a receiver waits for a silent source, as by default in both families.
 const NET_TIMEOUT_MS: u64 = 60_000;
 
+/// How many commits can wait at once.
+const CLIENTS: usize = 3;
+
 /// The server on which a transaction was first committed, and its number.
 pub(super) type Transaction = (usize, u64);
 
@@ -51,6 +54,14 @@ pub(super) struct Database {
     pub(super) is_stalled: bool,
     /// Its commits wait for a semi-synchronous replica, and so does each statement about its binary log.
     pub(super) awaits_replica: bool,
+    /// Whether its commits wait until a replica that acknowledges has them.
+    pub(super) waits: bool,
+    /// Whether it acknowledges what it receives.
+    acknowledges: bool,
+    /// The commits whose clients are waiting, oldest first.
+    pub(super) pending: Vec<Transaction>,
+    /// How many commits replicas have acknowledged.
+    acknowledgements: u64,
     /// Its name does not resolve.
     pub(super) is_nameless: bool,
     /// Clients that may ignore `read_only` can't write either.
@@ -82,6 +93,8 @@ pub(super) struct Link {
     pub(super) slowness: u8,
     pub(super) is_detached: bool,
     was_refused: bool,
+    /// Its source has ended the connection, and it has not noticed.
+    is_dropped: bool,
     pub(super) relay: VecDeque<Transaction>,
     /// How much of the source's log it has fetched.
     fetched: usize,
@@ -95,6 +108,8 @@ pub(super) struct Databases {
     pub(super) all: Vec<Database>,
     pub(super) cuts: BTreeSet<(End, End)>,
     pub(super) random: fastrand::Rng,
+    /// The commits that clients have been told of, until somebody takes them from here.
+    pub(super) acknowledged: Vec<Transaction>,
     /// The replication filters of all of them.
     filters: &'static str,
     is_mariadb: bool,
@@ -146,7 +161,15 @@ impl Databases {
         all[count - 1].rule = [PromotionRule::MustNot, PromotionRule::Prefer][random.usize(..2)];
         let heartbeat_period_ms = [2_000, 30_000][random.usize(..2)];
         let filters = if seed.is_multiple_of(3) { "replicate_wild_ignore_table=scratch.%" } else { "" };
-        Self { all, cuts: BTreeSet::new(), filters, is_mariadb: random.bool(), heartbeat_period_ms, random }
+        Self {
+            all,
+            cuts: BTreeSet::new(),
+            acknowledged: Vec::new(),
+            filters,
+            is_mariadb: random.bool(),
+            heartbeat_period_ms,
+            random,
+        }
     }
 
     pub(super) fn reaches(&self, one: End, other: End) -> bool {
@@ -155,7 +178,7 @@ impl Databases {
 
     /// Commits a transaction on a server, if it takes one.
     pub(super) fn write(&mut self, number: usize) -> Option<Transaction> {
-        self.all[number].takes_writes().then(|| self.commit_own(number))
+        (self.all[number].takes_writes() && self.all[number].pending.len() < CLIENTS).then(|| self.commit_own(number))
     }
 
     /// Commits a transaction for a client that may ignore `read_only`. Only MySQL has `super_read_only`.
@@ -163,7 +186,7 @@ impl Databases {
         let server = &self.all[number];
         let is_allowed =
             server.power == Power::On && if self.is_mariadb { !server.stops_privileged } else { server.is_writable };
-        is_allowed.then(|| self.commit_own(number))
+        (is_allowed && server.pending.len() < CLIENTS).then(|| self.commit_own(number))
     }
 
     fn commit_own(&mut self, number: usize) -> Transaction {
@@ -172,8 +195,10 @@ impl Databases {
         let counted = server.log.iter().filter(|(origin, _)| is_mariadb || *origin == number);
         // A server that was rebuilt must not use a number again.
         server.last_number = counted.map(|(_, number)| *number).fold(server.last_number, u64::max) + 1;
-        server.commit((number, server.last_number));
-        (number, server.last_number)
+        let transaction = (number, server.last_number);
+        server.commit(transaction);
+        if server.waits { &mut server.pending } else { &mut self.acknowledged }.push(transaction);
+        transaction
     }
 
     /// Lets all threads of replication work for a moment.
@@ -190,6 +215,32 @@ impl Databases {
             }
             server.link = Some(link);
         }
+        (0..self.all.len()).for_each(|number| self.end_waits(number));
+    }
+
+    /// The replicas that a server counts as acknowledging its commits.
+    fn acknowledgers(&self, source: usize) -> impl Iterator<Item = (usize, &Database)> {
+        let is_connected = move |it: &Link| it.source == source && it.receiver == Thread::Running && !it.is_dropped;
+        let replicas = self.all.iter().enumerate().filter(move |(_, it)| it.link.as_ref().is_some_and(is_connected));
+        replicas.filter(|(_, it)| it.acknowledges && it.power != Power::Off)
+    }
+
+    fn end_waits(&mut self, number: usize) {
+        let is_heard = |(other, it): &(usize, &Database)| {
+            it.power == Power::On && self.reaches(End::Database(number), End::Database(*other))
+        };
+        let is_safe =
+            |it: &&Transaction| self.acknowledgers(number).filter(is_heard).any(|(_, to)| to.received.contains(it));
+        let count = self.all[number].pending.iter().take_while(is_safe).count();
+        let server = &mut self.all[number];
+        match server.power {
+            Power::On => {
+                server.acknowledgements += count as u64;
+                self.acknowledged.extend(server.pending.drain(..count));
+            }
+            Power::Frozen => {}
+            Power::Off => server.pending.clear(),
+        }
     }
 
     fn receive(&mut self, number: usize, link: &mut Link) {
@@ -199,7 +250,7 @@ impl Databases {
             _ if link.receiver == Thread::Stopped => {}
             Power::Off if is_reached => (link.receiver, link.was_refused) = (Thread::Connecting, true),
             Power::On if is_reached => {
-                (link.receiver, link.was_refused) = (Thread::Running, false);
+                (link.receiver, link.was_refused, link.is_dropped) = (Thread::Running, false, false);
                 if self.random.u8(..100) >= link.slowness {
                     self.fetch(number, link);
                 }
@@ -232,17 +283,33 @@ impl Databases {
     /// Carries out an action on a server that answers.
     pub(super) fn act(&mut self, number: usize, action: &Action) -> Result<(), String> {
         let is_mariadb = self.is_mariadb;
+        if let Action::DisconnectReplicas(hosts) = action {
+            let named =
+                self.all.iter_mut().enumerate().filter(|(it, _)| hosts.contains(&key_of(*it).host().to_owned()));
+            named.flat_map(|(_, it)| &mut it.link).for_each(|link| link.is_dropped = true);
+            return Ok(());
+        }
         let server = &mut self.all[number];
         match (action, &mut server.link) {
             (Action::SetReadOnly { .. } | Action::Fence { .. }, _) if server.is_stalled => {
                 return Err("it waits for a commit".to_owned());
             }
-            (Action::SetReadOnly { .. }, _) => server.is_writable = false,
+            (Action::SetReadOnly { .. }, _) => (server.is_writable, server.pending) = (false, Vec::new()),
+            (Action::RequireSemiSync | Action::SetSemiSyncSource(true), _) => server.waits = true,
+            (Action::SetSemiSyncSource(false), _) => {
+                server.waits = false;
+                self.acknowledged.append(&mut server.pending);
+            }
+            (Action::SetSemiSyncReplica(is_on), _) => server.acknowledges = *is_on,
             (Action::SetWritable, _) => (server.is_writable, server.stops_privileged) = (true, false),
-            (Action::Fence { .. }, _) => (server.is_writable, server.stops_privileged) = (false, is_mariadb),
+            (Action::Fence { .. }, _) => {
+                (server.is_writable, server.stops_privileged) = (false, is_mariadb);
+                server.pending.clear();
+            }
             (Action::AllowPrivilegedWrites, _) => server.stops_privileged = false,
             (Action::KillClients | Action::KillRemoteClients | Action::BreakGlobalLock, _) => {}
-            (Action::TryFollowing(..) | Action::VerifyNoBatch { .. }, _) => {}
+            (Action::TryFollowing(..) | Action::VerifyNoBatch { .. } | Action::ReviewPrivileges, _) => {}
+            (Action::SetWaitRules(_) | Action::InterruptApplier(_), _) => {}
             (Action::Follow { .. } | Action::Reset(_), Some(link)) if link.is_waiting() => {
                 return Err("the applier does not stop".to_owned());
             }
@@ -269,7 +336,7 @@ impl Databases {
             (Action::Detach(_), Some(link)) => {
                 *link = Link { source: link.source, is_detached: true, ..Link::default() }
             }
-            (Action::Reconnect(_) | Action::NameBlockers(_) | Action::StartReceiver(_), Some(_)) => {}
+            (Action::Reconnect(_) | Action::StartReceiver(_), Some(_)) => {}
             (action, _) => return Err(format!("{action:?} makes no sense here")),
         }
         Ok(())
@@ -278,8 +345,9 @@ impl Databases {
     /// What a probe finds on a server that answers.
     pub(super) fn describe(&self, number: usize) -> Instance {
         let server = &self.all[number];
-        let is_connected = |it: &Link| it.source == number && it.receiver == Thread::Running;
+        let is_connected = |it: &Link| it.source == number && it.receiver == Thread::Running && !it.is_dropped;
         let replicas = self.all.iter().enumerate().filter(|(_, it)| it.link.as_ref().is_some_and(is_connected));
+        let replicas = replicas.filter(|(_, it)| it.power != Power::Off);
         let end = if server.awaits_replica { Position::default() } else { position(server.log.len()) };
         let semi_sync = SemiSync {
             is_available: true,
@@ -290,6 +358,22 @@ impl Databases {
             waiting: 1,
             ..SemiSync::default()
         };
+        let managed = SemiSync {
+            is_available: true,
+            is_source_enabled: server.waits,
+            is_source_active: server.waits,
+            timeout_ms: SemiSync::TIMEOUT_MS_MAX,
+            wait_count: 1,
+            clients: self.acknowledgers(number).count() as u32,
+            waiting: server.pending.len() as u32,
+            acknowledged: server.acknowledgements,
+            is_replica_enabled: server.acknowledges,
+            is_replica_active: server.acknowledges
+                && server.link.as_ref().is_some_and(|it| it.receiver != Thread::Stopped),
+            ..SemiSync::default()
+        };
+        // MySQL lists a commit only after its wait.
+        let shown = server.log.iter().filter(|it| self.is_mariadb || !server.pending.contains(it));
         Instance {
             identity: number.to_string(),
             addresses: key_of(number).host().parse().into_iter().collect(),
@@ -303,11 +387,11 @@ impl Databases {
             is_transaction_read_only: server.stops_privileged,
             binlog: Some(Binlog { position: end, has_replicated: true, ..Binlog::default() }),
             has_gtids: true,
-            executed: self.gtids(&server.log),
+            executed: self.gtids(shown),
             purged: self.gtids(&server.log[..server.purged]),
             filters: Some(self.filters.to_owned()),
             has_details: true,
-            semi_sync: if server.awaits_replica { semi_sync } else { SemiSync::default() },
+            semi_sync: if server.awaits_replica { semi_sync } else { managed },
             channels: server.link.iter().map(|link| self.channel(link)).collect(),
             replicas: replicas.map(|(number, _)| key_of(number)).collect(),
             labels: Labels { rule: Some(server.rule), cluster_alias: "main".to_owned(), ..Labels::default() },

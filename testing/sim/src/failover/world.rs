@@ -43,6 +43,8 @@ pub enum Variant {
     BlindToPurges,
     /// Observers don't keep the addresses of names. `progress` notices.
     Forgetful,
+    /// Commits stop waiting for a replica by themselves, as with a timeout. `acknowledged` notices.
+    Lapsing,
 }
 
 /// The models, and what the properties need to know of their past.
@@ -59,6 +61,12 @@ pub(super) struct World {
     pub(super) privileged: Option<usize>,
     /// Whether each database has an agent that holds its lease.
     pub(super) has_leases: bool,
+    /// Whether the cluster is semi-synchronous.
+    pub(super) is_synchronous: bool,
+    /// Whether an operator has forced a failover in this episode, and so accepted any loss.
+    pub(super) is_forced: bool,
+    /// The commits that clients have been told of, and that no force has given up.
+    promised: BTreeSet<Transaction>,
     /// What earlier promotions have lost.
     written_off: BTreeSet<Transaction>,
     /// When the last slow reconnect of each server ends.
@@ -72,7 +80,7 @@ pub(super) struct World {
 pub(super) struct Shared(Arc<Mutex<World>>);
 
 impl Shared {
-    pub(super) fn new(databases: Databases, has_leases: bool, variant: Variant) -> Self {
+    pub(super) fn new(databases: Databases, has_leases: bool, is_synchronous: bool, variant: Variant) -> Self {
         let (troubled, written_off) = Default::default();
         let world = World {
             databases,
@@ -82,6 +90,9 @@ impl Shared {
             has_thawed: false,
             privileged: None,
             has_leases,
+            is_synchronous,
+            is_forced: false,
+            promised: BTreeSet::new(),
             written_off,
             reconnects: BTreeMap::new(),
             promotions: 0,
@@ -108,6 +119,38 @@ impl World {
         let Some(number) = self.privileged else { return };
         if let Some(written) = self.databases.write_privileged(number).filter(|_| number != self.primary) {
             self.violate("takeover", format!("server {number} commits {written:?} after it has handed over"));
+        }
+    }
+
+    /// Lets replication work for a moment, and notes what clients have been told.
+    pub(super) fn tick(&mut self) {
+        self.databases.tick();
+        for server in self.databases.all.iter_mut().filter(|it| self.variant == Variant::Lapsing && it.takes_writes()) {
+            self.databases.acknowledged.append(&mut server.pending);
+        }
+        self.note_promises();
+    }
+
+    fn note_promises(&mut self) {
+        for transaction in std::mem::take(&mut self.databases.acknowledged) {
+            if self.databases.all[self.primary].committed.contains(&transaction) {
+                self.promised.insert(transaction);
+            } else if self.is_synchronous && !self.is_forced {
+                self.violate(
+                    "acknowledged",
+                    format!("{transaction:?} is acknowledged, and {} is the primary", self.primary),
+                );
+            }
+        }
+    }
+
+    /// Checks that a new primary has all that clients were told of.
+    fn keep_promises(&mut self, number: usize) {
+        self.note_promises();
+        let committed = &self.databases.all[number].committed;
+        let lost = self.promised.extract_if(.., |it| !committed.contains(it)).last();
+        if let Some(lost) = lost.filter(|_| self.is_synchronous && !self.is_forced) {
+            self.violate("acknowledged", format!("{lost:?} was acknowledged, and {number} is promoted without it"));
         }
     }
 
@@ -155,12 +198,13 @@ impl World {
     }
 
     fn promote(&mut self, number: usize) {
+        self.keep_promises(number);
         let all = &self.databases.all;
         let old = self.primary;
         let is_missing = |it: &&Transaction| !all[number].committed.contains(it) && !self.written_off.contains(it);
         let answering = (0..all.len()).filter(|it| !self.troubled.contains(it));
         let lost = answering.filter_map(|it| Some((it, all[it].received.iter().find(is_missing)?))).next();
-        let violation = match lost {
+        let violation = match lost.filter(|_| !self.is_forced) {
             Some((owner, lost)) => {
                 Some(("received", format!("server {owner} has received {lost:?}, and {number} is promoted")))
             }

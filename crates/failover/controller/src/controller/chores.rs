@@ -20,7 +20,8 @@ impl Controller {
             }
             let reservation = match picture.registry.cluster_of(&task.key) {
                 // These change no topology, and can't wait.
-                _ if matches!(chore, Chore::Fence | Chore::Evict | Chore::Reconnect | Chore::ReleaseCommits) => None,
+                _ if matches!(chore, Chore::Fence | Chore::Evict | Chore::Reconnect) => None,
+                _ if matches!(chore, Chore::CommitAlone | Chore::ReleaseCommits) => None,
                 Some(cluster) if let Ok(reservation) = self.reserve(cluster.id) => Some(reservation),
                 _ => continue,
             };
@@ -30,6 +31,9 @@ impl Controller {
                 let pause_ms = if this.do_chore(chore, &task, reservation).await { 0 } else { FAILURE_PAUSE_MS };
                 this.memory().chores.insert(id, this.now_ms() + pause_ms.max(chore.pause_ms()));
                 this.0.news.notify_one();
+                if matches!(chore, Chore::RequireSemiSync | Chore::CommitAlone | Chore::MakeWritable) {
+                    this.0.progress.notify_one();
+                }
             });
         }
     }

@@ -1,6 +1,8 @@
 //! The controller: what the leader does about database servers, for one term.
 
 mod chores;
+mod comparison;
+mod readiness;
 mod rebuild;
 mod recover;
 mod store;
@@ -54,6 +56,8 @@ struct Inner {
     memory: Mutex<Memory>,
     /// Something has happened that should be looked at now.
     news: Notify,
+    /// A chore has changed something that the registry should note now.
+    progress: Notify,
     /// The keys that are published, or the clusters that have some, may have changed.
     key_changes: tokio::sync::watch::Sender<()>,
     moves: Moves,
@@ -80,6 +84,10 @@ struct Memory {
     /// The clusters that take no writes.
     outages: BTreeSet<ClusterId>,
     onsets: Arc<Onsets>,
+    /// What the last review of hooks and privileges has found.
+    obstacles: Arc<BTreeMap<ClusterId, String>>,
+    /// A sentence for each cluster that would not fail over.
+    unready: Vec<String>,
     changelog: VecDeque<(u64, InstanceKey, Option<Code>)>,
 }
 
@@ -105,7 +113,9 @@ impl Controller {
 
     fn picture_of(&self, registry: Arc<Registry>) -> Picture {
         let now_ms = self.now_ms();
-        Picture::new(registry, self.sightings(now_ms), now_ms)
+        let mut picture = Picture::new(registry, self.sightings(now_ms), now_ms);
+        picture.obstacles = self.memory().obstacles.clone();
+        picture
     }
 
     fn sightings(&self, now_ms: u64) -> BTreeMap<InstanceKey, Sighting> {
@@ -130,6 +140,9 @@ impl Controller {
 
     /// Adds a server if it answers, and returns the name under which it is known.
     pub async fn discover(&self, key: &InstanceKey) -> Result<InstanceKey, Error> {
+        if self.registry().server(key).is_some() {
+            self.change(|registry, now_ms| registry.add(key, now_ms)).await?;
+        }
         let instance = self.look(key).await;
         let instance = instance.result.map_err(|error| database(key, error))?;
         for name in [key].into_iter().chain(&instance.own_name) {
@@ -159,12 +172,15 @@ impl Controller {
         Probed { key: key.clone(), age_ms, valid_ms, result }
     }
 
-    /// The database servers, knowing where this one last answered.
+    /// The database servers, knowing where this one last answered, and whether it is trusted.
     fn databases_for(&self, key: &InstanceKey) -> &dyn Databases {
         let databases = &*self.0.context.databases;
-        if let Some(address) = self.registry().server(key).and_then(|server| server.address.as_ref()) {
+        let registry = self.registry();
+        let server = registry.server(key);
+        if let Some(address) = server.and_then(|server| server.address.as_ref()) {
             databases.remember(key, address);
         }
+        databases.set_untrusted(key, server.is_some_and(|server| server.is_untrusted));
         databases
     }
 

@@ -1,4 +1,5 @@
-//! Rebuilds a server: saves what only it has, replaces its data by a donor's, and lets it replicate.
+//! Rebuilds a server: saves what only it has, replaces its data by a donor's, lets it replicate, and compares
+//! the two.
 //!
 //! Nothing is destroyed before the saving has succeeded. A rebuild does not outlast its leader: the next one marks it as
 //! failed, and the server stays in maintenance.
@@ -46,10 +47,10 @@ impl Controller {
     ) -> Result<(), Error> {
         drop(self.probe(key).await);
         let plan = plan_rebuild(key, donor, is_forced, &self.picture())?;
+        // The copy gets the donor's accounts.
+        self.act(&plan.donor, &Action::VerifyCounting).await?;
         if self.hooks(HookKind::Rebuild).is_empty() {
-            for server in [key, &plan.donor] {
-                self.act(server, &Action::VerifyClone).await?;
-            }
+            self.verify_clone(key, &plan.donor).await?;
         }
         let begun = self.change(|registry, now_ms| {
             let plan = plan_rebuild(key, Some(&plan.donor), is_forced, &self.picture_of(registry.clone().into()))?;
@@ -58,6 +59,18 @@ impl Controller {
         begun.await?;
         self.spawn_rebuild(who.to_owned(), plan);
         Ok(())
+    }
+
+    async fn verify_clone(&self, key: &InstanceKey, donor: &InstanceKey) -> Result<(), Error> {
+        if self.registry().address_of(donor).host().contains(':') {
+            return Err(refused(format!(
+                "CLONE takes no IPv6 address. Give {donor} a name with register-hostname-unresolve"
+            )));
+        }
+        for server in [key, donor] {
+            self.act(server, &Action::VerifyClone).await?;
+        }
+        self.act(donor, &Action::VerifyTablesAreCloned).await.map(drop)
     }
 
     /// Not async, so that the task is not compiled again in each crate that awaits [`Self::rebuild`].
@@ -133,7 +146,22 @@ impl Rebuilding<'_> {
         self.copy().await?;
         self.say(format!("waiting for {key} to start with the copy")).await?;
         self.await_copy(&of_donor, began_ms).await?;
-        self.follow_primary(delay_s).await
+        self.follow_primary().await?;
+        self.compare_tables().await?;
+        if delay_s > 0 {
+            self.controller.act(key, &Action::Delay(String::new(), delay_s)).await?;
+        }
+        Ok(())
+    }
+
+    async fn compare_tables(&self) -> Result<(), Error> {
+        let RebuildPlan { key, donor, .. } = self.plan;
+        let is_filtered = self.controller.probe(key).await?.channels.iter().any(|channel| channel.has_filters);
+        if is_filtered {
+            return self.say("its tables are not compared, since it has replication filters".to_owned()).await;
+        }
+        self.say(format!("catching up, and comparing its tables with those of {donor}")).await?;
+        self.controller.compare_tables(key, donor).await
     }
 
     async fn close_and_save(&self) -> Result<(), Error> {
@@ -237,7 +265,7 @@ impl Rebuilding<'_> {
         }
     }
 
-    async fn follow_primary(&self, delay_s: u64) -> Result<(), Error> {
+    async fn follow_primary(&self) -> Result<(), Error> {
         let controller = self.controller;
         let key = &self.plan.key;
         let primary = self.primary()?;
@@ -249,7 +277,6 @@ impl Rebuilding<'_> {
         // These are the donor's, without their relay logs.
         actions.extend(instance.channels.iter().map(|channel| Action::Reset(channel.name.clone())));
         actions.push(controller.registry().follow_action(key, "", &primary, Resume::Gtids));
-        actions.extend((delay_s > 0).then(|| Action::Delay(String::new(), delay_s)));
         for action in actions.iter().chain([&Action::Start(String::new())]) {
             controller.act(key, action).await?;
         }

@@ -204,7 +204,10 @@ impl Controller {
         } else if recovery.is_successful() {
             self.metrics().recoveries.increment();
             self.metrics().recovery_time.record(self.now_ms().saturating_sub(recovery.started_ms) as f64);
-            info!(recovery = recovery.id, cluster = recovery.alias, "{outcome}");
+            match recovery.lost_transactions {
+                0 => info!(recovery = recovery.id, cluster = recovery.alias, "{outcome}"),
+                _ => warn!(recovery = recovery.id, cluster = recovery.alias, "{outcome}"),
+            }
         }
         Ok(())
     }

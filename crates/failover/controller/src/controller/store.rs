@@ -4,6 +4,7 @@
 //! is noticed by the next, which reads the registry again.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use quorate_node::{Handle, View};
@@ -43,6 +44,7 @@ impl Controller {
             stored,
             memory,
             news: Notify::new(),
+            progress: Notify::new(),
             key_changes: watch::Sender::new(()),
             moves: Moves::new(term),
         })))
@@ -63,12 +65,9 @@ impl Controller {
         let ids: Vec<_> =
             self.registry().clusters().map(|it| it.id).filter(|id| only.is_none_or(|only| only == *id)).collect();
         for id in ids {
-            let Some(cluster) = self.registry().cluster(id).filter(|it| it.is_confirmed).cloned() else { continue };
-            let keys = publish::keys(&cluster, self.settings()).await;
             let draft = self.begin_change().await?;
-            if draft.new.cluster(id) != Some(&cluster) {
-                return Err(Refused(format!("the cluster {} has just changed; try again", cluster.alias)).into());
-            }
+            let Some(cluster) = draft.new.cluster(id).filter(|it| it.is_confirmed) else { continue };
+            let keys = publish::keys(cluster, &draft.new, self.reach(), self.settings());
             self.commit_change(draft, keys.iter().cloned().map(publish::set).collect()).await?;
             written.extend(keys);
         }
@@ -84,6 +83,23 @@ impl Controller {
         registry.adjust_to_restore(state.restored(), self.now_ms());
         let keys = |cluster| publish::stored_keys(cluster, &state, self.settings());
         Ok(registry.clusters().filter_map(|cluster| Some((cluster.id, keys(cluster)?))).collect())
+    }
+
+    fn reach(&self) -> publish::Reach {
+        let is_loopback = |address: &str| address.parse().is_ok_and(|it: SocketAddr| it.ip().is_loopback());
+        let is_local = self.node().status().servers.iter().all(|server| is_loopback(&server.address));
+        if is_local { publish::Reach::OneMachine } else { publish::Reach::Network }
+    }
+
+    /// Commits a change that depends on the replicated state too.
+    pub(crate) async fn change_with_state<T>(
+        &self,
+        edit: impl FnOnce(&mut Registry, &State, u64) -> T,
+    ) -> Result<T, Error> {
+        let mut draft = self.begin_change().await?;
+        let result = edit(&mut draft.new, &draft.state, self.now_ms());
+        self.commit_change(draft, Vec::new()).await?;
+        Ok(result)
     }
 
     async fn begin_change(&self) -> Result<Draft, Error> {
@@ -118,7 +134,7 @@ impl Controller {
         let documents = new.changes_since(&old).into_iter();
         let documents: Vec<_> =
             documents.map(|(name, content)| (name.as_str().into(), content.map(Arc::from))).collect();
-        steps.extend(publish::key_steps(&old, &new, &state, self.settings()).await);
+        steps.extend(publish::key_steps(&old, &new, &state, self.reach(), self.settings()));
         let key_steps = steps.len();
         steps.extend(publish::catalog_steps(&self.picture_of(new.clone()), &state, self.settings()));
         if documents.is_empty() && steps.is_empty() {

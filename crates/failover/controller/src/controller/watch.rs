@@ -1,4 +1,4 @@
-//! The controller's two loops. One looks at the picture and starts what it calls for, and never waits for anything. The
+//! The controller's two main loops. One looks at the picture and starts what it calls for, and never waits for anything. The
 //! other keeps the registry in step with the picture.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +13,7 @@ use tracing::{debug, info, warn};
 
 use super::Controller;
 use crate::error::Error;
+use crate::lease;
 
 /// The pause between looks while all is well. A vote that changes ends it.
 const CALM_PAUSE: Duration = Duration::from_secs(1);
@@ -30,7 +31,7 @@ const CHANGELOG_MAX: usize = 1_000;
 impl Controller {
     /// Does the leader's work until dropped.
     pub(crate) async fn run(&self) {
-        tokio::join!(self.keep_looking(), self.keep_following());
+        tokio::join!(self.keep_looking(), self.keep_following(), self.keep_reviewing());
     }
 
     async fn keep_looking(&self) {
@@ -52,7 +53,7 @@ impl Controller {
         findings.iter().filter(|it| it.remedy.is_some()).for_each(|finding| self.react_to(finding, picture));
         self.start_chores(upkeep(picture, &findings, self.policy()), picture);
         self.start_due_rebuilds(picture);
-        self.note_onsets(&findings, picture);
+        self.note_problems(&findings, picture);
         let is_troubled = |it: &Finding| it.counts.connected > 0 && picture.verdict(&it.key) != Verdict::Fine;
         if findings.iter().any(is_troubled) { ALERT_PAUSE } else { CALM_PAUSE }
     }
@@ -72,9 +73,8 @@ impl Controller {
             !matches!(hindrance(it, picture, self.policy()), None | Some(Hindrance::Busy(_) | Hindrance::Delayed(_)))
         };
         self.metrics().findings.set(new.len() as f64);
-        self.metrics()
-            .unfenced
-            .set(picture.registry.servers().filter(|(key, _)| picture.is_unfenced(key)).count() as f64);
+        let may_write = |key| picture.is_unfenced(key) || picture.is_second_writer(key, self.policy());
+        self.metrics().unfenced.set(picture.registry.servers().filter(|(key, _)| may_write(key)).count() as f64);
         self.metrics().hindered.set(findings.iter().filter(is_hindered).count() as f64);
         let mut memory = self.memory();
         let old = std::mem::replace(&mut memory.findings, new.clone());
@@ -108,9 +108,10 @@ impl Controller {
         self.memory().outages = new;
     }
 
-    fn note_onsets(&self, findings: &[Finding], picture: &Picture) {
-        let problems = problems(findings, picture, self.policy()).map(|(_, problem)| problem);
-        let onsets = self.onsets().after(problems, picture.now_ms);
+    fn note_problems(&self, findings: &[Finding], picture: &Picture) {
+        let problems: Vec<_> = problems(findings, picture, self.policy()).collect();
+        self.note_readiness(&problems, picture);
+        let onsets = self.onsets().after(problems.into_iter().map(|(_, problem)| problem), picture.now_ms);
         self.memory().onsets = onsets.into();
     }
 
@@ -126,14 +127,15 @@ impl Controller {
             if let Err(error) = self.follow().await {
                 debug!(%error, "the registry of database servers was not updated");
             }
-            sleep(FOLLOW_PAUSE + FOLLOW_PAUSE_EACH * self.registry().names().count() as u32).await;
+            sleep(FOLLOW_PAUSE_EACH * self.registry().names().count() as u32).await;
+            let _ = timeout(FOLLOW_PAUSE, self.0.progress.notified()).await;
         }
     }
 
     /// Updates the registry with what has been seen, and what is published with it.
     pub(crate) async fn follow(&self) -> Result<(), Error> {
-        let before = self.registry().names().count();
-        let followed = self.change(|registry, now_ms| {
+        let before = self.registry();
+        let followed = self.change_with_state(|registry, state, now_ms| {
             // Taken here, so that it is no older than the last step of any recovery.
             let mut sightings = self.sightings(now_ms);
             // What observers saw before this term may be older than what the last leader did.
@@ -141,24 +143,40 @@ impl Controller {
             let lost =
                 |registry: &Registry| registry.recoveries().map(|it| it.lost_transactions).fold(0, u64::saturating_add);
             let lost_before = lost(registry);
+            registry.note_leases(|key| lease::is_held(key, state));
             registry.follow(&sightings, self.policy(), now_ms);
             registry.expire(now_ms, self.policy().forget_after_ms);
             registry.abandon_rebuilds(self.0.term);
-            Ok(lost(registry).saturating_sub(lost_before))
+            lost(registry).saturating_sub(lost_before)
         });
         if let count @ 1.. = followed.await? {
             warn!(count, "a former primary has more transactions that its successor lacks");
             self.metrics().lost_transactions.add(count as f64);
         }
         let registry = self.registry();
+        let has_new_protection = report_protection(&before, &registry);
         let now_ms = self.now_ms();
         let mut memory = self.memory();
         memory.observations.retain(|key| registry.server(key).is_some(), now_ms);
         memory.chores.retain(|_, not_before_ms| *not_before_ms > now_ms);
         memory.rebuilds.retain(|_, not_before_ms| *not_before_ms > now_ms);
-        if registry.names().count() != before {
+        if has_new_protection || registry.names().count() != before.names().count() {
             self.0.news.notify_one();
         }
         Ok(())
     }
+}
+
+/// Logs when failovers become safe or unsafe. Returns whether any protection has changed.
+fn report_protection(before: &Registry, after: &Registry) -> bool {
+    let mut has_changed = false;
+    for (old, new) in after.clusters().filter_map(|new| Some((before.cluster(new.id)?, new))) {
+        has_changed |= old.protection != new.protection;
+        match (old.protection.is_on(), new.protection.is_on()) {
+            (false, true) => info!(cluster = new.alias, "commits wait for a replica; a failover loses none"),
+            (true, false) => warn!(cluster = new.alias, "commits no longer wait for a replica"),
+            _ => {}
+        }
+    }
+    has_changed
 }

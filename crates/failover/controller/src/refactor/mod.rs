@@ -40,6 +40,16 @@ impl Controller {
             cluster.ok_or_else(|| refused(format!("{key} is not known; discover it first")))
         };
         let own = cluster(key)?;
+        match refactoring {
+            Refactoring::SetWritable(_) => picture.check_may_write(key, self.policy())?,
+            Refactoring::SetSemiSyncSource(_, false) if picture.is_primary(key) => {
+                picture.check_may_stop_waiting(key)?
+            }
+            Refactoring::SetSemiSyncReplica(_, false) if picture.may_acknowledge(key) => {
+                picture.check_may_stop_waiting(key)?
+            }
+            _ => {}
+        }
         let other = refactoring.destination().map(cluster).transpose()?;
         // Killing a statement may be just what a recovery is waiting for, and locating changes nothing.
         let needs_reservation = !matches!(refactoring, Refactoring::Kill(..) | Refactoring::LocateErrant(_));
@@ -114,6 +124,10 @@ impl Access for Reserved<'_> {
     async fn start_later(&self, key: &InstanceKey, channel: &str) -> Result<(), Error> {
         self.controller.change(|registry, _| registry.start_later(key, channel)).await
     }
+
+    async fn note_hidden_differences(&self, key: &InstanceKey) -> Result<(), Error> {
+        self.controller.change_with_state(|registry, _, _| registry.note_hidden_differences(key)).await
+    }
 }
 
 impl<A: Access> Work<'_, A> {
@@ -155,7 +169,7 @@ impl<A: Access> Work<'_, A> {
             R::Detach(_) => self.discard_with(key, Action::Detach).await,
             R::Reset(_) => self.discard_with(key, Action::Reset).await,
             R::Reattach(_) => self.reattach(key).await,
-            R::Skip(_) => self.on_channel(key, &[Action::SkipTransaction, Action::Start]).await,
+            R::Skip(_) => self.skip(key).await,
             R::Start(_) => self.on_channel(key, &[Action::Start]).await,
             R::Stop(_) => self.on_channel(key, &[Action::Stop]).await,
             R::Restart(_) => self.on_channel(key, &[Action::Stop, Action::Start]).await,

@@ -109,6 +109,10 @@ mod tests {
         async fn start_later(&self, _: &InstanceKey, _: &str) -> Result<(), Error> {
             unreachable!("no action fails")
         }
+
+        async fn note_hidden_differences(&self, _: &InstanceKey) -> Result<(), Error> {
+            unreachable!("nothing is skipped")
+        }
     }
 
     /// The outcome, and the sibling's channel afterwards.

@@ -1,6 +1,6 @@
 //! Changes to one server that stays in its place.
 
-use quorate_topology::{Action, Gtids, InstanceKey, Position, Resume, Standing, Thread};
+use quorate_topology::{Action, Flavor, Gtids, InstanceKey, Position, Resume, Standing, Thread};
 
 use super::Refactored;
 use super::method::Threads;
@@ -15,6 +15,13 @@ impl<A: Access> Work<'_, A> {
             self.act(key, action(channel.name.clone())).await?;
         }
         Ok(())
+    }
+
+    pub(super) async fn skip(&self, key: &InstanceKey) -> Result<(), Error> {
+        if self.channel(key).await?.applier_error.is_some() {
+            self.hide_differences(key).await?;
+        }
+        self.on_channel(key, &[Action::SkipTransaction, Action::Start]).await
     }
 
     pub(super) async fn stop_nicely(&self, key: &InstanceKey) -> Result<(), Error> {
@@ -104,6 +111,10 @@ impl<A: Access> Work<'_, A> {
         if self.probe(primary).await?.is_read_only {
             return Err(refused(format!("the primary {primary} is read-only")));
         }
+        // MariaDB refuses the action.
+        if self.picture().has_errant_data(key) && self.probe(key).await?.version.flavor == Flavor::Mysql {
+            self.hide_differences(key).await?;
+        }
         self.act(primary, Action::InjectEmpty(errant.clone())).await?;
         self.note(format!("{primary} has committed empty transactions for {errant}"));
         self.probe(primary).await?;
@@ -117,6 +128,9 @@ impl<A: Access> Work<'_, A> {
             return Err(refused(format!("{key} has replicas, which need its binary logs; move them away first")));
         }
         self.note(format!("{key} has forgotten {errant}"));
+        if self.picture().has_errant_data(key) {
+            self.hide_differences(key).await?;
+        }
         let forget = Action::ForgetTransactions(errant.clone());
         // With several channels, the action asks that they are stopped first.
         let [before] = &instance.channels[..] else { return self.act(key, forget).await };
@@ -144,7 +158,7 @@ impl<A: Access> Work<'_, A> {
                  primary, and then use graceful-master-takeover"
             )));
         }
-        if self.picture().registry.cluster_of(key).is_some_and(|it| it.primary == *key && it.requires_semi_sync) {
+        if self.picture().registry.cluster_of(key).is_some_and(|it| it.primary == *key && it.must_wait()) {
             self.act(key, Action::RequireSemiSync).await?;
         }
         self.act(key, Action::SetWritable).await

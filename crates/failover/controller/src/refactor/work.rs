@@ -25,6 +25,8 @@ pub(super) trait Access: Sync {
     fn act(&self, key: &InstanceKey, action: &Action) -> impl Future<Output = Result<Vec<String>, Error>> + Send;
     /// Has a channel started at the first chance.
     fn start_later(&self, key: &InstanceKey, channel: &str) -> impl Future<Output = Result<(), Error>> + Send;
+    /// Keeps a server from being promoted or published, because its GTIDs will no longer show how it differs.
+    fn note_hidden_differences(&self, key: &InstanceKey) -> impl Future<Output = Result<(), Error>> + Send;
 }
 
 /// A refactoring under way.
@@ -88,6 +90,18 @@ impl<'a, A: Access> Work<'a, A> {
 
     pub(super) async fn act(&self, key: &InstanceKey, action: Action) -> Result<(), Error> {
         self.access.act(key, &action).await?.into_iter().for_each(|line| self.note(line));
+        Ok(())
+    }
+
+    /// Takes a server out of service before its differences from the primary are hidden, unless it is in maintenance.
+    pub(super) async fn hide_differences(&self, key: &InstanceKey) -> Result<(), Error> {
+        self.access.note_hidden_differences(key).await?;
+        if self.picture().registry.server(key).is_some_and(|server| server.maintenance.is_none()) {
+            self.note(format!(
+                "{key} is neither promoted nor published until you rebuild it. If its data is right, begin and end a \
+                 maintenance"
+            ));
+        }
         Ok(())
     }
 

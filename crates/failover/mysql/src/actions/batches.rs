@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::clients::{LOCK_TABLES_RENEWAL, kill};
 use super::{Actor, Outcome, POLL};
 use crate::connection::Connection;
-use crate::dialect::{SESSIONS, Threads};
+use crate::dialect::Threads;
 use crate::sessions::{Session, sessions};
 
 /// InnoDB's open transactions.
@@ -40,7 +40,7 @@ impl Actor<'_> {
     /// The clients' statements that write, and their large transactions.
     async fn writes(&mut self) -> Outcome<Vec<Write>> {
         let transactions = self.connection.query_if_allowed(TRANSACTIONS).await?;
-        let list = self.connection.query(SESSIONS).await?;
+        let list = self.connection.sessions().await?;
         // A takeover is a remedy for those.
         let are_commits_held = sessions(&list).any(|it| it.waits_for_replica() && it.age_s() > 0);
         let write = |session: Session| {
@@ -106,7 +106,7 @@ impl Write {
 async fn kill_busy_appliers(connection: &mut Connection, has_killed: &mut bool) -> Outcome<Infallible> {
     loop {
         let open = connection.query(TRANSACTIONS).await?;
-        let list = connection.query(SESSIONS).await?;
+        let list = connection.sessions().await?;
         let can_be_undone =
             |it: &Session| it.changes_schema() || open.iter().any(|row| row.number("id") == Some(it.id()));
         for applier in sessions(&list).filter(|it| it.is_internal()).filter(can_be_undone) {

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::{Actor, Outcome, POLL};
 use crate::Settings;
 use crate::connection::{Connection, Connector};
-use crate::dialect::{SESSIONS, VARIABLES};
+use crate::dialect::VARIABLES;
 use crate::failure::Failure;
 use crate::locks::{self, Locks};
 use crate::rows::Rows;
@@ -57,7 +57,16 @@ impl Actor<'_> {
         self.kill_clients_where(|_| true).await
     }
 
-    pub(super) async fn kill_clients_where(&mut self, is_chosen: fn(Session) -> bool) -> Outcome {
+    /// A program that reads the binary log finds the primary by its name, like any client.
+    pub(super) async fn kill_remote_clients(&mut self) -> Outcome {
+        let list = self.connection.sessions().await?;
+        for sender in sessions(&list).filter(|it| it.is_sender() && it.is_remote()) {
+            kill(&mut self.connection, sender.id()).await?;
+        }
+        self.kill_clients_where(|it| it.is_remote()).await
+    }
+
+    async fn kill_clients_where(&mut self, is_chosen: fn(Session) -> bool) -> Outcome {
         let list = self.sessions_after_logins().await?;
         let mut ids = BTreeSet::new();
         let mut refusal = None;
@@ -74,7 +83,7 @@ impl Actor<'_> {
         self.notes.extend((!ids.is_empty()).then(|| format!("sessions killed: {}", ids.len())));
         loop {
             // One that waits for a replica may stay. Its client is cut off, and its transaction is in the binary log.
-            let list = self.connection.query(SESSIONS).await?;
+            let list = self.connection.sessions().await?;
             if !sessions(&list).any(|session| ids.contains(&session.id()) && !session.waits_for_replica()) {
                 return refusal.map_or(Ok(()), |refusal| Err(format!("can't kill {refusal}").into()));
             }
@@ -83,7 +92,7 @@ impl Actor<'_> {
     }
 
     pub(super) async fn disconnect_replicas(&mut self, hosts: &[String]) -> Outcome {
-        let list = self.connection.query(SESSIONS).await?;
+        let list = self.connection.sessions().await?;
         for sender in sessions(&list).filter(|it| it.is_sender() && hosts.iter().any(|host| host == it.host())) {
             kill(&mut self.connection, sender.id()).await?;
             self.notes.push(format!("killed {}", sender.name()));
@@ -127,7 +136,7 @@ impl Actor<'_> {
             .connection
             .query_if_allowed("SELECT trx_mysql_thread_id AS id FROM information_schema.INNODB_TRX")
             .await?;
-        let list = self.connection.query(SESSIONS).await?;
+        let list = self.connection.sessions().await?;
         let is_open = |worker: &Session| open.iter().any(|it| it.number("id") == Some(worker.id()));
         let workers = || sessions(&list).filter(|it| it.is_idle_worker());
         // Before its first row, no worker has the transaction open. The death of any one stops them all.
@@ -135,7 +144,7 @@ impl Actor<'_> {
         let Some(id) = victim.map(Session::id) else { return Ok(()) };
         kill(&mut self.connection, id).await?;
         self.notes.push("rolled back a transaction of which only a part had arrived".to_owned());
-        while sessions(&self.connection.query(SESSIONS).await?).any(|it| it.id() == id) {
+        while sessions(&self.connection.sessions().await?).any(|it| it.id() == id) {
             sleep(POLL).await;
         }
         Ok(())
@@ -143,18 +152,18 @@ impl Actor<'_> {
 
     /// The process list, once those who were logging in have a name.
     async fn sessions_after_logins(&mut self) -> Outcome<Rows> {
-        let mut list = self.connection.query(SESSIONS).await?;
+        let mut list = self.connection.sessions().await?;
         let deadline = Instant::now() + LOGIN_TIMEOUT;
         let last = sessions(&list).map(Session::id).max();
         while sessions(&list).any(|it| it.is_logging_in() && Some(it.id()) <= last) && Instant::now() < deadline {
             sleep(POLL / 4).await;
-            list = self.connection.query(SESSIONS).await?;
+            list = self.connection.sessions().await?;
         }
         Ok(list)
     }
 
     /// Returns the clients that certainly block the applier.
-    pub(super) async fn name_blockers(&mut self, name: &str) -> Outcome<Vec<u64>> {
+    async fn name_blockers(&mut self, name: &str) -> Outcome<Vec<u64>> {
         let answers = self.channel(name).await?.answers;
         let locks = self.locks().await?;
         let mut blockers = locks.blockers();
@@ -183,7 +192,7 @@ impl Actor<'_> {
     async fn locks(&mut self) -> Outcome<Locks> {
         sleep(LOCK_TABLES_RENEWAL).await;
         let connection = &mut self.connection;
-        let mut locks = Locks { sessions: connection.query(SESSIONS).await?, ..Locks::default() };
+        let mut locks = Locks { sessions: connection.sessions().await?, ..Locks::default() };
         locks.row_waits = connection.query(&locks::row_waits(self.dialect)).await?;
         if sessions(&locks.sessions).any(|session| session.is_internal() && session.waits_for_lock()) {
             locks.metadata = connection.query_if_allowed(locks::METADATA_LOCKS).await?;
@@ -214,7 +223,7 @@ async fn kill_writers(
     let mut guard: Option<Connection> = None;
     loop {
         let is_late = since.elapsed() > IDLE_HOLDER_TIMEOUT;
-        let list = connection.query(SESSIONS).await?;
+        let list = connection.sessions().await?;
         for session in in_order_of_killing(&list).filter(|it| it.is_client(settings) || it.is_heartbeat()) {
             if (session.may_be_writing() || is_late) && killed.insert(session.id()) {
                 notes.push(format!("killed {}", session.name()));

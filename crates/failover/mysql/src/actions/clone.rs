@@ -3,14 +3,17 @@
 use quorate_topology::{InstanceKey, Symptom};
 
 use super::{Actor, Outcome};
-use crate::TlsMode;
 use crate::dialect::literal;
 use crate::failure::Failure;
+use crate::{TlsMode, tables};
 
 impl Actor<'_> {
     pub(super) async fn verify_clone(&mut self) -> Outcome {
         const PLUGIN: &str =
             "SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_NAME = 'clone' AND PLUGIN_STATUS = 'ACTIVE'";
+        if !self.connector.credentials.is_trusted(self.key) {
+            return Err("a clone would send it our password; if it is yours, discover it first".into());
+        }
         if !self.dialect.is_mysql_since((8, 0, 17)) {
             return Err("only MySQL 8.0.17 and later can clone; configure a hook of the kind rebuild".into());
         }
@@ -25,10 +28,21 @@ impl Actor<'_> {
         }
     }
 
+    pub(super) async fn verify_tables_are_cloned(&mut self) -> Outcome {
+        let others = tables::list(&mut self.connection, self.settings, "ENGINE <> 'InnoDB'").await?;
+        let Some(first) = others.first() else { return Ok(()) };
+        Err(format!(
+            "CLONE copies only the rows of InnoDB, and {} tables have a different engine, such as {first}. Convert \
+             them, or configure a hook of the kind rebuild",
+            others.len()
+        )
+        .into())
+    }
+
     pub(super) async fn clone_from(&mut self, donor: &InstanceKey) -> Outcome {
         /// The data is copied, and the server shuts down, but nothing is known to start it again.
         const NO_SUPERVISOR: u16 = 3707;
-        let account = &self.settings.account;
+        let account = &self.connector.credentials.settings_for(donor).account;
         let host = donor.host();
         let port = donor.port();
         let tls =

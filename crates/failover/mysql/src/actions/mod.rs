@@ -8,23 +8,25 @@ mod clone;
 mod events;
 mod fence;
 mod relay_log;
+mod reviews;
 mod saving;
+mod semi_sync;
 
 use std::time::Duration;
 
-use quorate_topology::{Action, ActionError, InstanceKey, SemiSync};
+use quorate_topology::{Action, ActionError, InstanceKey};
 
 use self::relay_log::Seen;
 use crate::connection::{Connection, Connector};
-use crate::dialect::{self, Dialect, Threads, literal};
+use crate::dialect::{Dialect, Threads, literal};
 use crate::failure::Failure;
 use crate::probe::{self, Binlog};
-use crate::{Answers, Settings, review};
+use crate::{Answers, Settings};
 
 /// How often an action looks whether what it waits for has happened.
 const POLL: Duration = Duration::from_millis(20);
 /// How long an action may take that copies all of a server's data or binary logs.
-const COPY_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3_600);
+pub(crate) const COPY_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3_600);
 /// The most lines for the audit from one action.
 const NOTES_MAX: usize = 100;
 
@@ -107,8 +109,10 @@ fn without_password(failure: Failure, settings: &Settings) -> String {
 impl Actor<'_> {
     async fn perform(&mut self, action: &Action) -> Outcome {
         use Action::*;
-        let starts_applier =
-            matches!(action, Start(_) | StartUntil(..) | StartApplier(_) | Delay(..) | SkipTransaction(_));
+        let starts_applier = matches!(
+            action,
+            Start(_) | StartUntil(..) | StartApplier(_) | PassHarmless(_) | Delay(..) | SkipTransaction(_)
+        );
         let writes = starts_applier || matches!(action, Follow { .. } | Reset(_) | ForgetTransactions(_));
         if writes && self.refuses_privileged_writes().await? {
             self.release_fence_lock().await?;
@@ -129,7 +133,7 @@ impl Actor<'_> {
             Action::Start(channel) => self.start(channel, self.dialect.start(channel, Threads::Both)).await,
             Action::StartUntil(channel, at) => self.start(channel, self.dialect.start_until(channel, at)).await,
             Action::Stop(channel) => self.stop(channel, Threads::Both).await,
-            Action::NameBlockers(channel) => self.name_blockers(channel).await.map(drop),
+            Action::PassHarmless(channel) => self.pass_harmless(channel).await,
             Action::KillBlockers(channel) => self.kill_blockers(channel).await,
             Action::Follow { channel, source, from, options } => self.follow(channel, source, from, options).await,
             Action::TryFollowing(source, options) => self.try_following(source, options).await,
@@ -141,21 +145,24 @@ impl Actor<'_> {
             Action::SetReadOnly { grace_ms } => self.set_read_only(grace_ms.map(Duration::from_millis)).await,
             Action::SetWritable => self.set_writable().await,
             Action::Fence { grace_ms } => self.fence(Duration::from_millis(*grace_ms)).await,
+            Action::ReleaseFenceLock => self.release_fence_lock().await,
             Action::AllowPrivilegedWrites => self.allow_privileged_writes().await,
             Action::StartEvents(events) => self.start_events(events).await,
             Action::StopEvents => self.stop_events().await,
             Action::DisableEvents => self.disable_events().await,
             Action::KillClients => self.kill_clients().await,
-            Action::KillRemoteClients => self.kill_clients_where(|it| it.is_remote()).await,
+            Action::KillRemoteClients => self.kill_remote_clients().await,
             Action::DisconnectReplicas(hosts) => self.disconnect_replicas(hosts).await,
             Action::BreakGlobalLock => self.break_global_lock().await,
             Action::Kill(id) => self.connection.run(&format!("KILL QUERY {id}")).await,
             Action::ReviewPrivileges => self.review_privileges().await,
+            Action::ReviewReplicationAccount => self.review_replication_account().await,
             Action::ReviewSettings => self.review_settings().await,
             Action::ReleaseCommits => clients::release_commits(&mut self.connection).await,
             Action::VerifyRelayLogIsSpare(channel) => self.verify_relay_log_is_spare(channel).await,
             Action::VerifyNoBatch { grace_ms } => self.verify_no_batch(Duration::from_millis(*grace_ms)).await,
             Action::RequireSemiSync => self.require_semi_sync().await,
+            Action::SetWaitRules(rules) => self.set_wait_rules(*rules).await,
             Action::SetSemiSyncSource(is_on) => self.set_semi_sync(["source", "master"], *is_on).await,
             Action::SetSemiSyncReplica(is_on) => self.set_semi_sync_replica(*is_on).await,
             Action::InjectEmpty(gtids) => self.inject_empty(gtids).await,
@@ -164,6 +171,8 @@ impl Actor<'_> {
             Action::RotateBinlog => self.connection.run("FLUSH LOCAL BINARY LOGS").await,
             Action::PurgeBinlogs(file) => self.connection.run(&format!("PURGE BINARY LOGS TO {}", literal(file))).await,
             Action::SaveBinlogs { file, shared } => self.save_binlogs(file, shared.as_ref()).await,
+            Action::VerifyCounting => self.verify_counting().await,
+            Action::VerifyTablesAreCloned => self.verify_tables_are_cloned().await,
             Action::VerifyClone => self.verify_clone().await,
             Action::Clone(donor) => self.clone_from(donor).await,
             Action::ReviewClone => self.review_clone().await,
@@ -173,7 +182,7 @@ impl Actor<'_> {
     async fn answers(&mut self) -> Outcome<Answers> {
         let mut answers = probe::ask(&mut self.connection, Binlog::Skip).await?;
         if answers.has_waiting_workers() {
-            answers.sessions = self.connection.query(dialect::SESSIONS).await?;
+            answers.sessions = self.connection.sessions().await?;
         }
         Ok(answers)
     }
@@ -185,69 +194,5 @@ impl Actor<'_> {
         let missing =
             || if name.is_empty() { "it is no replica".to_owned() } else { format!("it has no channel {name:?}") };
         Ok(Seen { channel: channel.ok_or_else(missing)?, answers })
-    }
-
-    /// Switches one side of semi-synchronous replication. In MySQL its name depends on which plugin is loaded.
-    async fn set_semi_sync(&mut self, words: [&str; 2], is_on: bool) -> Outcome {
-        let variables = self.connection.query(dialect::VARIABLES).await?;
-        let names = words.map(|word| format!("rpl_semi_sync_{word}_enabled"));
-        match names.iter().find(|name| variables.iter().any(|variable| variable.at(0) == *name)) {
-            Some(name) => self.connection.run(&format!("SET GLOBAL {name} = {}", u8::from(is_on))).await,
-            None if is_on => Err(format!("the plugin for a semi-synchronous {} is not loaded", words[0]).into()),
-            None => Ok(()),
-        }
-    }
-
-    async fn require_semi_sync(&mut self) -> Outcome {
-        let variables = self.connection.query(dialect::VARIABLES).await?;
-        // The switch comes last, so that no commit waits under the old settings.
-        let timeout = SemiSync::TIMEOUT_MS_MAX.to_string();
-        let wanted = [
-            ("_timeout", &*timeout),
-            ("_wait_point", "AFTER_SYNC"),
-            ("_wait_no_slave", "ON"),
-            ("_wait_no_replica", "ON"),
-        ];
-        for (end, value) in wanted {
-            for side in ["source", "master"] {
-                let name = format!("rpl_semi_sync_{side}{end}");
-                if variables.iter().any(|it| it.at(0) == name && it.at(1) != value) {
-                    self.connection.run(&format!("SET GLOBAL {name} = {value}")).await?;
-                }
-            }
-        }
-        self.set_semi_sync(["source", "master"], true).await
-    }
-
-    async fn review_privileges(&mut self) -> Outcome {
-        let account = self.connection.query("SELECT CURRENT_USER() AS account").await?.first().text("account");
-        let grants = self.connection.query("SHOW GRANTS").await?;
-        self.notes = review::privileges(&grants, &account, self.dialect, self.settings);
-        if let Some(user) = self.settings.replication_account.as_ref().map(|account| literal(&account.user)) {
-            // A trial login could lock the account, and would come from the wrong host.
-            let query = format!("SELECT COUNT(User) FROM mysql.user WHERE User = {user}");
-            if self.connection.query_if_allowed(&query).await?.first().at(0) == "0" {
-                self.notes.push(format!("no replica could follow it. Remedy: create the account {user} there"));
-            }
-        }
-        Ok(())
-    }
-
-    async fn review_settings(&mut self) -> Outcome {
-        let instance = self.answers().await?.instance(self.settings.naming, self.settings.replica_search)?;
-        let variables = self.connection.query(review::VARIABLES).await?.transposed();
-        let sync = &instance.semi_sync;
-        let is_held = sync.is_source_active && sync.clients < sync.wait_count;
-        let binlog = if is_held { Default::default() } else { self.connection.query(self.dialect.binlog()).await? };
-        let status = self.connection.query(review::STATUS).await?.transposed();
-        let start = self.connection.query_if_allowed(self.dialect.has_started_writable()).await?;
-        let shown = review::Shown {
-            variables: variables.first(),
-            status: status.first(),
-            binlog: binlog.first(),
-            start: start.first(),
-        };
-        self.notes = review::settings(&instance, shown, self.dialect, self.settings);
-        Ok(())
     }
 }

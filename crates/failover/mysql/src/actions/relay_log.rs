@@ -110,6 +110,34 @@ impl Actor<'_> {
         self.connection.run(&self.dialect.start(name, Threads::Applier)).await
     }
 
+    /// Turns strict mode off until the applier is past the numbers that the server has used itself. The statements
+    /// go out together, so that the mode returns even if we die.
+    pub(super) async fn pass_harmless(&mut self, name: &str) -> Outcome {
+        let seen = self.channel(name).await?;
+        let is_strict = seen.answers.variables.first().is_on("gtid_strict_mode");
+        if seen.channel.applier != Thread::Stopped || !is_strict {
+            return self.start_applier(name).await;
+        }
+        if seen.channel.receiver == Thread::Stopped && seen.is_relay_log_at_risk()? {
+            self.begin_detour(&seen).await?;
+        }
+        let start = self.dialect.start(name, Threads::Applier);
+        let applied = seen.gtids("applied")?;
+        let executed = seen.answers.executed()?;
+        // A position has one entry for each domain, and this waits only for its number.
+        let overtaken = executed
+            .select_entries(|domain, _, last| last == executed.last_in(domain) && last > applied.last_in(domain));
+        let statements = format!(
+            "SET GLOBAL gtid_strict_mode = OFF; {start}; DO MASTER_GTID_WAIT({}, 1); SET GLOBAL gtid_strict_mode = ON",
+            literal(&overtaken.to_string())
+        );
+        if let Err(failure) = self.connection.run(&statements).await {
+            self.connection.run("SET GLOBAL gtid_strict_mode = ON").await?;
+            return Err(failure);
+        }
+        Ok(())
+    }
+
     pub(super) async fn start_receiver(&mut self, name: &str) -> Outcome {
         let seen = self.channel(name).await?;
         if seen.channel.receiver != Thread::Stopped {

@@ -236,7 +236,8 @@ impl<'a> Subject<'a> {
         let semi_sync = &instance.semi_sync;
         let since_ms = self.picture.sightings.get(self.key)?.unacknowledged_since_ms;
         let waits = semi_sync.is_source_enabled && semi_sync.is_source_active;
-        if instance.is_read_only && self.picture.registry.cluster_of(self.key)?.is_left_read_only {
+        let cluster = self.picture.registry.cluster_of(self.key)?;
+        if (instance.is_read_only && cluster.is_left_read_only) || cluster.is_due_to_reopen(instance, self.policy) {
             Some(Code::ReadOnlyPrimary)
         } else if since_ms.is_some_and(|since_ms| self.picture.now_ms >= since_ms.saturating_add(self.policy.stall_ms))
         {

@@ -17,7 +17,7 @@ pub use self::binlog::{Binlog, BinlogFilters, BinlogFormat, Position};
 pub use self::channel::{Channel, ChannelOptions, Thread, ThreadError};
 pub use self::group::{Group, GroupKind};
 pub use self::labels::{Labels, PromotionRule};
-pub use self::semi_sync::SemiSync;
+pub use self::semi_sync::{SemiSync, WaitRules};
 pub use self::version::{Flavor, Version};
 use crate::{Gtids, InstanceKey};
 
@@ -90,10 +90,12 @@ pub struct Instance {
     pub filters: Option<String>,
     /// Its scheduled events.
     pub events: Events,
-    /// The transactions with which a replica has emptied its `MEMORY` tables after a restart.
-    pub emptied: Gtids,
+    /// Those of a replica's own transactions that change no data, such as `FLUSH PRIVILEGES`.
+    #[serde(rename = "emptied")]
+    pub harmless: Gtids,
     /// What a replica of MariaDB had written itself before those. Its newer GTIDs hide that.
-    pub before_emptied: Gtids,
+    #[serde(rename = "before_emptied")]
+    pub before_harmless: Gtids,
     /// Whether the last four were read. They change seldom, and may be some seconds older than the rest.
     pub has_details: bool,
     /// Its sources, with the default channel first. Those of group replication are left out.
@@ -216,6 +218,13 @@ impl Instance {
     pub(crate) fn least_since(&self, earlier: &Self) -> &Gtids {
         let is_restart = self.server_id == earlier.server_id && self.has_restarted_since(earlier);
         self.executed_at_start.as_ref().filter(|_| is_restart).unwrap_or(&self.executed)
+    }
+
+    /// Whether it may have acknowledged commits without waiting for a replica. A restart ends the waiting, and in
+    /// MariaDB `read_only` doesn't stop all clients.
+    pub(crate) fn may_have_committed_alone(&self) -> bool {
+        let has_written = || self.executed_at_start.iter().any(|start| self.own_transactions().beyond(start) > 0);
+        !self.semi_sync.is_in_force() && (!self.is_read_only || has_written())
     }
 
     /// Whether it is as a [fence](crate::Action::Fence) leaves it.

@@ -14,6 +14,10 @@ pub struct SemiSync {
     pub is_source_active: bool,
     /// How long a commit waits at most.
     pub timeout_ms: u64,
+    /// Whether they wait only once other sessions can see them (`AFTER_COMMIT`).
+    pub waits_after_commit: bool,
+    /// Whether they stop waiting when no replica is connected (`wait_no_slave = OFF`).
+    pub lapses_without_replicas: bool,
     /// For how many replicas a commit waits. Always 1 for MariaDB.
     pub wait_count: u32,
     /// How many replicas that acknowledge are connected.
@@ -26,6 +30,36 @@ pub struct SemiSync {
     pub is_replica_enabled: bool,
     /// Whether it does.
     pub is_replica_active: bool,
+}
+
+/// How the commits of a semi-synchronous primary wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WaitRules {
+    pub timeout_ms: u64,
+    /// For how many replicas. `None` keeps the server's own number.
+    pub count: Option<u32>,
+    pub is_after_commit: bool,
+    pub lapses_without_replicas: bool,
+}
+
+impl WaitRules {
+    /// Those that [`SemiSync::is_required`] looks for.
+    pub const REQUIRED: Self = Self {
+        timeout_ms: SemiSync::TIMEOUT_MS_MAX,
+        count: None,
+        is_after_commit: false,
+        lapses_without_replicas: false,
+    };
+
+    /// The stricter value of each rule.
+    pub(crate) fn at_least(self, other: Self) -> Self {
+        Self {
+            timeout_ms: self.timeout_ms.max(other.timeout_ms),
+            count: self.count.max(other.count),
+            is_after_commit: self.is_after_commit && other.is_after_commit,
+            lapses_without_replicas: self.lapses_without_replicas && other.lapses_without_replicas,
+        }
+    }
 }
 
 impl SemiSync {
@@ -45,6 +79,24 @@ impl SemiSync {
 
     /// Whether commits wait for a replica, however long that takes.
     pub fn is_required(&self) -> bool {
-        self.is_source_enabled && self.timeout_ms >= Self::TIMEOUT_MS_MAX
+        self.is_source_enabled
+            && self.timeout_ms >= Self::TIMEOUT_MS_MAX
+            && !self.waits_after_commit
+            && !self.lapses_without_replicas
+    }
+
+    /// Whether they do so right now. After a timeout under earlier settings, a replica must catch up first.
+    pub(crate) fn is_in_force(&self) -> bool {
+        self.is_required() && self.is_source_active
+    }
+
+    /// The settings that say how commits wait.
+    pub(crate) fn rules(&self) -> WaitRules {
+        WaitRules {
+            timeout_ms: self.timeout_ms,
+            count: Some(self.wait_count.max(1)),
+            is_after_commit: self.waits_after_commit,
+            lapses_without_replicas: self.lapses_without_replicas,
+        }
     }
 }

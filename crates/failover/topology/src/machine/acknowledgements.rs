@@ -6,7 +6,7 @@
 use super::Round;
 use super::loss::refusal;
 use crate::recovery::{Kind, Recovery};
-use crate::{Instance, InstanceKey, Loss, Picture, RecoveryError, SemiSync};
+use crate::{Flavor, Instance, InstanceKey, Picture, RecoveryError, SemiSync};
 
 impl Recovery {
     /// Refuses if as many replicas as a commit waits for may have lost it, or taken it with them. If they are merely cut
@@ -16,6 +16,7 @@ impl Recovery {
         candidate: &InstanceKey,
         round: &Round,
     ) -> Result<(), RecoveryError> {
+        self.had_all_acknowledged = false;
         let Some(candidate) = round.seen(candidate) else { return Ok(()) };
         let Some(commits) = self.waiting_commits(candidate, round.picture) else { return Ok(()) };
         let replicas = round.picture.replicas(&self.failed).iter();
@@ -28,27 +29,44 @@ impl Recovery {
         };
         let unknown = round.picture.unknown_acknowledgers(&self.failed, count, receives);
         if suspects.len() + unknown < commits.sync.wait_count.max(1) as usize {
+            self.had_all_acknowledged = commits.always_wait && self.kind == Kind::Failover;
             return Ok(());
         }
         suspects.extend(
             suspects.is_empty().then(|| "a replica that is not discovered, or has removed its channel".to_owned()),
         );
         let risk = format!("acknowledged commits may have reached only {}", suspects.join(", or "));
-        if self.kind != Kind::Forced && round.policy.loss_max == Loss::Nothing && commits.sync.waits_long() {
+        if commits.always_wait && !self.may_lose(Some(1), round.policy) {
             return Err(refusal(risk));
         }
         self.say(round.now_ms, risk);
         Ok(())
     }
 
+    /// Whether no client was told of the commits that only this server has, because they were still waiting.
+    pub(super) fn has_only_waiting_commits(&self, key: &InstanceKey, candidate: &Instance, picture: &Picture) -> bool {
+        let Some(commits) = self.waiting_commits(candidate, picture).filter(|it| it.always_wait) else { return false };
+        match picture.instance(key) {
+            // MySQL lists a commit only after its wait.
+            Some(primary) if *key == self.failed => {
+                primary.version.flavor == Flavor::Mariadb && primary.semi_sync.is_source_active
+            }
+            _ => !commits.may_acknowledge(key),
+        }
+    }
+
     /// `None` if the failed primary's commits did not wait for replicas.
     fn waiting_commits<'a>(&'a self, candidate: &'a Instance, picture: &'a Picture) -> Option<Commits<'a>> {
-        let commits = |sync, safe_until_ms| Commits { primary: &self.failed, candidate, picture, sync, safe_until_ms };
+        let cluster = picture.registry.cluster(self.cluster)?;
+        let commits = |sync: SemiSync, safe_until_ms| {
+            let always_wait = sync.waits_long() || cluster.protection.is_on();
+            Commits { primary: &self.failed, candidate, picture, sync, always_wait, safe_until_ms }
+        };
         let sighting = picture.sightings.get(&self.failed);
         let Some((sighting, answer)) =
             sighting.and_then(|it| Some((it, it.instance.as_ref().or(it.superseded.as_ref())?)))
         else {
-            let wait_count = picture.registry.cluster(self.cluster)?.durable_wait_count?;
+            let wait_count = cluster.durable_wait_count.or(cluster.protection.is_on().then_some(1))?;
             let sync =
                 SemiSync { wait_count, timeout_ms: SemiSync::TIMEOUT_MS_MAX, clients: u32::MAX, ..SemiSync::default() };
             return Some(commits(sync, None));
@@ -70,6 +88,8 @@ struct Commits<'a> {
     candidate: &'a Instance,
     picture: &'a Picture,
     sync: SemiSync,
+    /// Whether they were meant to wait however long it takes.
+    always_wait: bool,
     /// The candidate has all that was committed until then. `None` if no such time is known.
     safe_until_ms: Option<u64>,
 }

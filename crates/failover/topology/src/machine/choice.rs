@@ -159,6 +159,7 @@ impl Recovery {
                 // Its replicas and its clients are set up for this.
                 !it.member.is_co_primary,
                 ahead().filter(|other| !has_time || other.obstacle_to_lending(it).is_some()).count(),
+                self.is_synchronous && !it.instance.semi_sync.is_available,
                 left_behind + old_primary.iter().filter(|old| old.obstacle_to_following(it.instance).is_some()).count(),
                 it.member.rule,
                 ahead().count(),
@@ -206,7 +207,7 @@ impl Recovery {
             (is_too_far, too_far),
             (
                 needs_co_primary && !replica.member.is_co_primary,
-                "it is not the co-primary (promote_only_co_primary; CoMasterRecoveryMustPromoteOtherCoMaster)",
+                "it is not the co-primary (CoMasterRecoveryMustPromoteOtherCoMaster)",
             ),
             (
                 self.requires_semi_sync && !replica.instance.semi_sync.is_available,

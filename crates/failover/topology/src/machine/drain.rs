@@ -6,8 +6,9 @@
 
 use super::Round;
 use super::choice::{PURGED, Replica};
+use super::loss::refusal;
 use crate::recovery::{Fate, Kind, Member, Recovery, Step};
-use crate::{Channel, Doubt, Duty, InstanceKey, Loss, Picture, RecoveryError, Symptom, Thread, Verdict, members};
+use crate::{Channel, InstanceKey, Picture, RecoveryError, Symptom, Thread, Verdict, members};
 
 /// How long an applier may stand still before we look for what blocks it.
 const BLOCKED_MS: u64 = 300;
@@ -16,9 +17,6 @@ const STOP_TIMEOUT_MS: u64 = 1_000;
 
 /// How long replicas that only change their source may take to apply their relay logs. A failover would have to wait too.
 const REHOME_TIMEOUT_MS: u64 = 3_000;
-
-/// How many transactions count as the last moment's, however old they are.
-const LAST_TRANSACTIONS: u64 = 10;
 
 /// What a round has found.
 enum Next {
@@ -229,30 +227,9 @@ impl Recovery {
         Ok(if awaited.is_empty() { Next::Ready(candidate.key.clone(), losses) } else { Next::Wait(awaited) })
     }
 
-    /// Whether a replica is set up so that it can never pass anything on, and no client was told that it has a commit.
-    fn is_bystander(&self, replica: &Replica, round: &Round) -> bool {
-        let is_by_design = match replica.doubt(Duty::Lend) {
-            Some(Doubt::Errant) => round.picture.is_ruled_out(replica.key, round.policy),
-            doubt => doubt.is_some(),
-        };
-        is_by_design && !(self.was_semi_sync && replica.instance.semi_sync.is_replica_enabled)
-    }
-
-    /// A line about what `ahead` has and the candidate can't get; an error if the policy does not allow losing it.
+    /// A line about what `ahead` has and the candidate can't get; an error if that must not be lost.
     fn accept_loss(&self, ahead: &Replica, candidate: &Replica, round: &Round) -> Result<String, RecoveryError> {
         let count = ahead.beyond(candidate);
-        let later_ms = ahead.member.received_ms.zip(candidate.member.received_ms).map(|(a, b)| a.saturating_sub(b));
-        let is_allowed = match round.policy.loss_max {
-            _ if self.kind == Kind::Forced => true,
-            // Under load any replica may be the one that is just ahead. Such a one must not stop each second failover.
-            Loss::Nothing if self.is_bystander(ahead, round) => {
-                let is_recent = later_ms.is_some_and(|later_ms| later_ms <= 2 * round.policy.probe_interval_ms);
-                count.is_some_and(|count| count <= LAST_TRANSACTIONS) || (is_recent && candidate.member.was_receiving)
-            }
-            Loss::Nothing => false,
-            Loss::Transactions(limit) => count.is_some_and(|count| count <= limit),
-            Loss::Seconds(limit) => later_ms.is_some_and(|later_ms| later_ms <= limit.saturating_mul(1_000)),
-        };
         let what = format!(
             "{} has received {} transactions that {} can't get ({})",
             ahead.key,
@@ -260,10 +237,12 @@ impl Recovery {
             candidate.key,
             ahead.obstacle_to_lending(candidate).as_deref().unwrap_or("it can't be probed"),
         );
-        if is_allowed {
+        if self.has_only_waiting_commits(ahead.key, candidate.instance, round.picture) {
+            Ok(format!("{what}; no client was told of them"))
+        } else if self.may_lose(count, round.policy) {
             Ok(format!("{what}; they are lost"))
         } else {
-            Err(format!("{what}; force-master-failover accepts the loss").into())
+            Err(refusal(what))
         }
     }
 

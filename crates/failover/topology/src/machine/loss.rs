@@ -1,10 +1,16 @@
-//! Says what a promotion loses, as far as that is known, and holds it to the policy's limits.
+//! Says what a promotion loses, as far as that is known. Any such loss needs force, or a policy that allows it.
 
 use super::Round;
+use crate::protection::Backlog;
 use crate::recovery::{Kind, Recovery};
-use crate::{Gtids, Instance, InstanceKey, Loss, Picture, RecoveryError};
+use crate::{Gtids, Instance, InstanceKey, Picture, Policy, Position, Protection, RecoveryError};
 
 impl Recovery {
+    /// Whether it may lose this many transactions. `None` stands for any number.
+    pub(super) fn may_lose(&self, count: Option<u64>, policy: &Policy) -> bool {
+        self.kind == Kind::Forced || (!self.is_synchronous && count.is_some_and(|count| count <= policy.loss_max))
+    }
+
     /// Gives up if a replica that was left out answers again, and has more than the candidate. The next try includes it.
     pub(super) fn check_latecomers(&self, candidate: &InstanceKey, round: &Round) -> Result<(), RecoveryError> {
         let Some(candidate) = round.seen(candidate).filter(|_| self.kind == Kind::Failover) else { return Ok(()) };
@@ -12,7 +18,7 @@ impl Recovery {
             let channel = round.picture.current(key).and(round.picture.channel(key, &self.failed));
             round.seen(key).is_none() && channel.is_some_and(|it| it.received.beyond(&candidate.executed) > 0)
         };
-        match self.members.keys().find(has_more).filter(|_| round.policy.loss_max == Loss::Nothing) {
+        match self.members.keys().find(has_more) {
             Some(key) => Err(format!("{key} answers again, and has received more than the candidate").into()),
             None => Ok(()),
         }
@@ -22,8 +28,7 @@ impl Recovery {
     /// to be a member. Somebody may have begun to promote it by hand.
     pub(super) fn check_leavers(&self, candidate: &InstanceKey, round: &Round) -> Result<(), RecoveryError> {
         let picture = round.picture;
-        let is_binding = self.kind == Kind::Failover && round.policy.loss_max == Loss::Nothing;
-        let Some(candidate) = round.seen(candidate).filter(|_| is_binding) else { return Ok(()) };
+        let Some(candidate) = round.seen(candidate) else { return Ok(()) };
         let has_left = |key: &&InstanceKey| {
             **key != self.failed
                 && picture.is_member(key)
@@ -33,7 +38,8 @@ impl Recovery {
         for key in picture.registry.servers_of(self.cluster).map(|(key, _)| key).filter(has_left) {
             let Some(instance) = picture.current(key) else { continue };
             let sent = picture.registry.written_on(&self.failed, &instance.received());
-            if let count @ 1.. = sent.in_domains_of(&candidate.executed).beyond(&candidate.executed) {
+            let count = sent.in_domains_of(&candidate.executed).beyond(&candidate.executed);
+            if count > 0 && !self.may_lose(Some(count), round.policy) {
                 return Err(refusal(format!(
                     "{key} no longer replicates, and has {count} transactions that the candidate lacks. Promote it by hand"
                 )));
@@ -42,25 +48,50 @@ impl Recovery {
         Ok(())
     }
 
+    /// The transactions that clients may have been told of, as far as any server was seen with them.
+    fn known_commits(&self, candidate: &Instance, picture: &Picture) -> Gtids {
+        let counts = |key: &InstanceKey| !self.has_only_waiting_commits(key, candidate, picture);
+        let old = picture.instance(&self.failed).filter(|_| counts(&self.failed)).map(Instance::passable);
+        let received = self.members.iter().filter(|(key, _)| counts(key)).filter_map(|(_, it)| it.received.as_ref());
+        let known = received.fold(old.unwrap_or_default(), Gtids::union);
+        let known = picture.before_rewind(&self.failed).iter().fold(known, Gtids::union);
+        match self.backlog(picture) {
+            Some(Backlog::Gtids(backlog)) => known.union(backlog),
+            _ => known,
+        }
+    }
+
+    /// What the old primary has committed before its commits began to wait, if no replica was seen with all of that.
+    fn backlog<'a>(&self, picture: &'a Picture) -> Option<&'a Backlog> {
+        match &picture.registry.cluster(self.cluster)?.protection {
+            Protection::Begun(backlog) => Some(backlog),
+            _ => None,
+        }
+    }
+
+    /// How far the old primary's binary log is known to have had such transactions, for a cluster without GTIDs.
+    fn known_end(&self, candidate: &Instance, picture: &Picture) -> Option<Position> {
+        if let Some(Backlog::Position(end)) = self.backlog(picture) {
+            return Some(end.clone());
+        }
+        let old = picture.instance(&self.failed).filter(|_| !self.had_all_acknowledged && !candidate.has_gtids)?;
+        Some(old.binlog.as_ref()?.position.clone())
+    }
+
     /// Compares a candidate that has all it can get with all that the old primary and its replicas were seen to have.
     pub(super) fn account_for_loss(&mut self, key: &InstanceKey, round: &Round) -> Result<(), RecoveryError> {
         let Some(candidate) = round.seen(key) else { return Ok(()) };
         let sighting = round.picture.sightings.get(&self.failed);
         let old = sighting.and_then(|it| it.instance.as_deref());
-        let received = self.members.values().filter_map(|member| member.received.as_ref());
-        let known = received.fold(old.map(Instance::passable).unwrap_or_default(), Gtids::union);
-        let known = round.picture.before_rewind(&self.failed).iter().fold(known, Gtids::union);
+        let known = self.known_commits(candidate, round.picture);
         let lacked = if candidate.has_gtids { known.beyond(&candidate.executed) } else { 0 };
         let reused = self.reused_gtids(candidate, round).unwrap_or(0);
         let count = lacked.max(reused);
         let position = &self.members[key].position;
-        let end = old.and_then(|old| Some(&old.binlog.as_ref()?.position));
-        let loss = match end {
+        let loss = match self.known_end(candidate, round.picture) {
             _ if reused > 0 => Some(format!("{count} transactions")),
             _ if count > 0 => Some(format!("{count} transactions, up to {}", known.without(&candidate.executed))),
-            Some(end) if !candidate.has_gtids && position < end => {
-                Some(format!("the binary log from {position} to {end}"))
-            }
+            Some(end) if *position < end => Some(format!("the binary log from {position} to {end}")),
             _ => None,
         };
         let receiver = round.picture.registry.server(self.members[key].donor.as_ref().unwrap_or(key));
@@ -69,15 +100,15 @@ impl Recovery {
             Some(it.seen_ms.saturating_sub(since.into_iter().flatten().min()?))
         });
         let lag_s = candidate.labels.lag_s.max(lag_ms.map(|ms| ms / 1_000)).unwrap_or(0);
-        if self.kind != Kind::Forced {
-            // Without GTIDs it may be any number.
-            let exceeds = |limit: &u64| count > *limit || count == 0;
-            if let Some((loss, limit)) = loss.as_ref().zip(round.policy.promotion_loss_max.filter(exceeds)) {
-                return Err(refusal(format!("{key} lacks {loss}, and promotion_loss_max is {limit}")));
-            }
-            if let Some(limit_s) = round.policy.promotion_lag_max_s.filter(|limit_s| lag_s >= *limit_s) {
-                return Err(refusal(format!("{key} lags by {lag_s} s, and promotion_lag_max is {limit_s} s")));
-            }
+        // Without GTIDs it may be any number.
+        if let Some(loss) = loss.as_ref().filter(|_| !self.may_lose((count > 0).then_some(count), round.policy)) {
+            return Err(refusal(format!("{key} lacks {loss}")));
+        }
+        let lag_max_s = round.policy.promotion_lag_max_s.filter(|_| self.kind != Kind::Forced);
+        if let Some(limit_s) = lag_max_s.filter(|limit_s| lag_s >= *limit_s) {
+            return Err(refusal(format!(
+                "{key} lags by {lag_s} s, and FailMasterPromotionOnLagMinutes allows {limit_s} s"
+            )));
         }
         let unseen = match sighting.filter(|_| old.is_some()) {
             Some(it) => format!("was last seen {:.1} s ago", round.now_ms.saturating_sub(it.seen_ms) as f64 / 1e3),

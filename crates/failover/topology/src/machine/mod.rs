@@ -121,19 +121,17 @@ impl Recovery {
                 let has_channel = picture.instance(key).is_none_or(|it| it.channel_named(channel).is_some());
                 // In this order: MariaDB discards the relay log when a thread starts while both are stopped.
                 let is_left_alone = member.is_paused || drain::is_hands_off(key, member, picture);
-                let start = (!is_left_alone).then(|| Action::StartApplier(channel.clone()));
+                let start =
+                    if picture.is_stopped_by_harmless(key) { Action::PassHarmless } else { Action::StartApplier };
+                let start = (!is_left_alone).then(|| start(channel.clone()));
                 let actions = start.into_iter().chain([Action::StopReceiver(channel.clone())]);
                 if has_channel && donor.is_none() { actions.collect() } else { Vec::new() }
             }),
-            Step::Drain(blocked) => {
-                let unblock = if policy.kills_blockers { Action::KillBlockers } else { Action::NameBlockers };
-                self.tasks(|key, member| match blocked.contains(key) {
-                    true => {
-                        release_applier(key, picture).into_iter().chain([unblock(member.channel.clone())]).collect()
-                    }
-                    false => Vec::new(),
-                })
-            }
+            Step::Drain(blocked) => self.tasks(|key, member| {
+                let kill = Action::KillBlockers(member.channel.clone());
+                let actions = release_applier(key, picture).into_iter().chain([kill]);
+                if blocked.contains(key) { actions.collect() } else { Vec::new() }
+            }),
             Step::Borrow { candidate, donor } => {
                 let mut actions = follow_by_gtids(candidate, &self.members[candidate].channel, donor, picture);
                 // If the last leader got this far, the relay log may have something that the donor can't send again.
@@ -142,7 +140,7 @@ impl Recovery {
                 vec![task(candidate, actions)]
             }
             Step::Fence => self.fence_tasks(picture),
-            Step::Promote => self.promote_tasks(picture, policy),
+            Step::Promote => self.promote_tasks(picture),
             Step::Repoint => self.repoint_tasks(picture, policy),
             Step::Restart => self.restart_tasks(picture),
             Step::RollBack => self.roll_back_tasks(picture),
@@ -275,16 +273,15 @@ impl Recovery {
         })
     }
 
-    /// Until it is fenced, a primary that comes back stays the primary: it may have taken writes. One that comes back
-    /// read-only has not, and somebody has to take writes.
-    /// One that comes back without what it had sent is no longer fit.
+    /// Until it is fenced, a primary that comes back stays the primary, if it takes writes or is about to again. One that
+    /// comes back without what it had sent is no longer fit.
     fn check_still_failed(&mut self, round: &Round) -> Result<(), RecoveryError> {
         let sighting = round.picture.sightings.get(&self.failed).filter(|it| it.seen_ms > self.started_ms);
         let primary = sighting.and_then(|it| it.current());
         let is_back = match round.picture.verdict(&self.failed) {
             Verdict::Down(..) => false,
             Verdict::Suspected(Symptom::Refusing | Symptom::TooManyConnections, _) if primary.is_none() => true,
-            _ => primary.is_some_and(|primary| self.may_commit(&self.failed, primary)),
+            _ => primary.is_some_and(|it| self.may_commit(&self.failed, it) || self.will_reopen(it, round)),
         };
         let may_return = self.kind == Kind::Failover && !self.fenced.contains(&self.failed);
         if !(is_back && may_return) {
@@ -302,6 +299,14 @@ impl Recovery {
         );
         self.fenced.push(failed);
         Ok(())
+    }
+
+    /// Whether [upkeep](crate::upkeep) would make the failed primary writable, which is quicker than any promotion.
+    fn will_reopen(&self, primary: &Instance, Round { picture, policy, .. }: &Round) -> bool {
+        picture.registry.cluster(self.cluster).is_some_and(|cluster| cluster.is_due_to_reopen(primary, policy))
+            && self.fenced.is_empty()
+            && !self.is_rewound(primary)
+            && picture.is_whole(&self.failed)
     }
 
     /// Whether a server may be taking writes. A primary that hangs can't even be made read-only.
@@ -388,15 +393,14 @@ pub(crate) fn demote_semi_sync(old: &Instance) -> Vec<Action> {
     if old.semi_sync.is_source_enabled { actions.into() } else { Vec::new() }
 }
 
-/// What lets a channel be changed, if the policy allows it. An applier that waits for a lock can't be stopped.
-pub(crate) fn unblock(key: &InstanceKey, channel: &str, picture: &Picture, policy: &Policy) -> Vec<Action> {
-    let may_be_blocked = policy.kills_blockers && !is_spent(key, channel, picture);
-    let kill = may_be_blocked.then(|| Action::KillBlockers(channel.to_owned()));
+/// What lets a channel be changed. An applier that waits for a lock can't be stopped.
+pub(crate) fn unblock(key: &InstanceKey, channel: &str, picture: &Picture) -> Vec<Action> {
+    let kill = (!is_spent(key, channel, picture)).then(|| Action::KillBlockers(channel.to_owned()));
     release_applier(key, picture).into_iter().chain(kill).collect()
 }
 
 /// What frees an applier that waits for semi-synchronous replicas of its own, as it does with a primary's settings.
-fn release_applier(key: &InstanceKey, picture: &Picture) -> Option<Action> {
+pub(crate) fn release_applier(key: &InstanceKey, picture: &Picture) -> Option<Action> {
     let is_stuck = picture.instance(key).is_some_and(|it| it.is_read_only && it.semi_sync.lacks_acknowledgers());
     (is_stuck && !picture.is_primary(key)).then_some(Action::SetSemiSyncSource(false))
 }

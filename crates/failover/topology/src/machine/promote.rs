@@ -5,7 +5,7 @@ use super::{Round, fence, task};
 use crate::instance::Obstacle;
 use crate::recovery::{Fate, HookKind, Kind, Recovery, Step};
 use crate::sighting::Verdict;
-use crate::{Action, Duty, InstanceKey, Picture, Policy, RecoveryError, Resume, Task};
+use crate::{Action, Duty, Instance, InstanceKey, Picture, Protection, RecoveryError, Resume, Task, WaitRules};
 
 /// How long we try to make a successor writable that answers, before we take the next.
 const PROMOTE_TIMEOUT_MS: u64 = 1_000;
@@ -69,25 +69,42 @@ impl Recovery {
         }
     }
 
-    pub(super) fn promote_tasks(&self, picture: &Picture, policy: &Policy) -> Vec<Task> {
+    pub(super) fn promote_tasks(&self, picture: &Picture) -> Vec<Task> {
         let Some(successor) = &self.successor else { return Vec::new() };
-        let reset = Action::Reset(self.members[successor].channel.clone());
-        if !self.members[successor].may_be_writable {
-            return vec![task(successor, vec![reset])];
+        let mut actions = vec![Action::Reset(self.members[successor].channel.clone())];
+        if self.members[successor].may_be_writable {
+            actions.extend(picture.instance(successor).into_iter().flat_map(|it| self.start_waiting(it, picture)));
+            actions.extend([Action::SetWritable, Action::BreakGlobalLock]);
         }
-        let acknowledges = |key: &InstanceKey| picture.instance(key).is_some_and(|it| it.semi_sync.is_replica_enabled);
-        let mut followers = self.members.iter().filter(|(_, member)| matches!(member.fate, Fate::Moves(_)));
-        // Without a replica to acknowledge them, commits would only wait.
-        let is_semi_sync = self.was_semi_sync && followers.any(|(key, _)| *key == self.failed || acknowledges(key));
-        let semi_sync = match self.requires_semi_sync {
-            true => Some(Action::RequireSemiSync),
-            false => is_semi_sync.then_some(Action::SetSemiSyncSource(true)),
+        vec![task(successor, actions)]
+    }
+
+    /// What makes the successor's commits wait for replicas, at least as those of the old primary did.
+    fn start_waiting(&self, successor: &Instance, picture: &Picture) -> Vec<Action> {
+        let own = successor.semi_sync.rules();
+        let old = self.last_seen.as_ref().map(|(_, sync)| sync).filter(|sync| sync.is_source_enabled);
+        let mut wanted = old.map_or(own, |old| own.at_least(old.rules()));
+        let acknowledgers = self.future_acknowledgers(picture).count() as u32;
+        if self.is_synchronous {
+            // Its timeout is set anyway. With too few replicas for the old number, it would have to commit alone.
+            wanted = WaitRules { count: own.count.max(wanted.count.min(Some(acknowledgers))), ..own };
+        }
+        let start = match self.is_synchronous {
+            true => (successor.semi_sync.is_available || self.requires_semi_sync).then_some(Action::RequireSemiSync),
+            // Without a replica to acknowledge them, commits would only wait.
+            false => (self.was_semi_sync && acknowledgers > 0).then_some(Action::SetSemiSyncSource(true)),
         };
-        let actions = [Some(reset), semi_sync, Some(Action::SetWritable)];
-        vec![task(
-            successor,
-            actions.into_iter().flatten().chain(policy.kills_blockers.then_some(Action::BreakGlobalLock)).collect(),
-        )]
+        (wanted != own).then_some(Action::SetWaitRules(wanted)).into_iter().chain(start).collect()
+    }
+
+    /// A successor without replicas goes on alone as soon as the promotion is committed, and not before.
+    fn protection_of(&self, successor: &Instance, picture: &Picture) -> Protection {
+        let is_alone = !self.requires_semi_sync && self.future_acknowledgers(picture).next().is_none();
+        match self.is_synchronous {
+            true if is_alone => Protection::Ending,
+            true => Protection::begun_on(successor),
+            false => Protection::Off,
+        }
     }
 
     pub(super) fn promoted(&mut self, round: &Round) -> Result<Step, RecoveryError> {
@@ -96,8 +113,8 @@ impl Recovery {
             self.member(&successor).may_be_writable = true;
             return Ok(Step::Promote);
         }
-        let is_promoted = round.seen(&successor).is_some_and(|it| !it.is_read_only && it.channels.is_empty());
-        if is_promoted {
+        if let Some(promoted) = round.seen(&successor).filter(|it| !it.is_read_only && it.channels.is_empty()) {
+            self.protection = self.protection_of(promoted, round.picture);
             self.say(round.now_ms, format!("{successor} takes writes"));
             (self.is_promoted, self.promoted_ms) = (true, Some(round.now_ms));
             return Ok(Step::Repoint);

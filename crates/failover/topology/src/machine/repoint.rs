@@ -2,7 +2,7 @@
 
 use super::{Round, demote_semi_sync, is_spent, task, unblock};
 use crate::recovery::{Fate, Feed, HookKind, Kind, Member, Recovery, Step};
-use crate::{Action, Duty, Events, Instance, InstanceKey, Picture, Policy, Resume, Task, Thread};
+use crate::{Action, Events, Instance, InstanceKey, Picture, Policy, Protection, Resume, Task, Thread};
 
 /// How long a replica may take to connect to its new source. The hooks after the promotion wait that long at most.
 const CONNECT_TIMEOUT_MS: u64 = 3_000;
@@ -33,6 +33,8 @@ impl Recovery {
                         .stop_acknowledging(key, picture)
                         .into_iter()
                         .chain(self.feeds.iter().flat_map(Feed::set_up));
+                    let release = (self.protection == Protection::Ending).then_some(Action::SetSemiSyncSource(false));
+                    let feeds = release.into_iter().chain(feeds);
                     let actions: Vec<_> = feeds.chain(events.into_iter().flat_map(|it| it.actions)).collect();
                     Some(actions).filter(|it| !it.is_empty())?
                 }
@@ -57,7 +59,7 @@ impl Recovery {
         if let Some(old) = instance.filter(|_| *key == self.failed) {
             return [self.retire(old), demote_semi_sync(old)].concat();
         }
-        let mut actions = unblock(key, &member.channel, picture, policy);
+        let mut actions = unblock(key, &member.channel, picture);
         let is_meant_to_write = member.is_foreign || picture.is_ruled_out(key, policy);
         if self.is_promoted
             && !member.was_receiving
@@ -68,7 +70,7 @@ impl Recovery {
             actions.insert(0, Action::SetReadOnly { grace_ms: Some(0) });
         }
         let is_awaited = self.is_promoted && self.was_semi_sync && self.will_acknowledge(key, picture);
-        if is_awaited && policy.kills_blockers && !self.has_idle_acknowledger(picture) {
+        if is_awaited && !self.has_idle_acknowledger(picture) {
             // It can't be moved in the middle of a statement, and no commit ends before it is.
             actions.push(Action::InterruptApplier(member.channel.clone()));
         }
@@ -87,13 +89,17 @@ impl Recovery {
 
     fn will_acknowledge(&self, key: &InstanceKey, picture: &Picture) -> bool {
         let does = picture.instance(key).is_some_and(|it| it.semi_sync.is_replica_enabled);
-        *key == self.failed || does || (self.requires_semi_sync && picture.doubt(key, Duty::Lend).is_none())
+        *key == self.failed || does || (self.is_synchronous && picture.may_acknowledge(key))
+    }
+
+    /// The members that will acknowledge the successor's commits.
+    pub(super) fn future_acknowledgers(&self, picture: &Picture) -> impl Iterator<Item = (&InstanceKey, &Member)> {
+        let moving = self.members.iter().filter(|(_, it)| matches!(it.fate, Fate::Moves(_)) && it.start().is_some());
+        moving.filter(|(key, _)| self.will_acknowledge(key, picture))
     }
 
     fn has_idle_acknowledger(&self, picture: &Picture) -> bool {
-        let mut moving =
-            self.members.iter().filter(|(_, it)| matches!(it.fate, Fate::Moves(_)) && it.start().is_some());
-        moving.any(|(key, member)| self.will_acknowledge(key, picture) && is_spent(key, &member.channel, picture))
+        self.future_acknowledgers(picture).any(|(key, member)| is_spent(key, &member.channel, picture))
     }
 
     /// What makes the old primary's events run on a server, unless they do.

@@ -11,13 +11,20 @@ const LABELS_MAX: usize = 64;
 const TEXT_BYTES_MAX: usize = 256;
 
 impl Registry {
-    /// Starts probing a server.
+    /// Starts probing a server that may be sent our password.
     pub fn add(&mut self, key: &InstanceKey, now_ms: u64) -> Result<(), Refused> {
+        self.add_untrusted(key, now_ms)?;
+        self.edit(key, |server| server.is_untrusted = false)
+    }
+
+    /// Starts probing a server. One that is known stays as it is.
+    pub(super) fn add_untrusted(&mut self, key: &InstanceKey, now_ms: u64) -> Result<(), Refused> {
         if !self.servers.contains_key(key) {
             if self.servers.len() >= SERVERS_MAX {
                 return Err(Refused(format!("{SERVERS_MAX} servers are known, which is the limit")));
             }
-            self.servers.insert(key.clone(), Server { silent_since_ms: Some(now_ms), ..Server::default() }.into());
+            let server = Server { silent_since_ms: Some(now_ms), is_untrusted: true, ..Server::default() };
+            self.servers.insert(key.clone(), server.into());
         }
         Ok(())
     }
@@ -44,7 +51,10 @@ impl Registry {
             self.check_alias(cluster, alias)?;
             self.edit_cluster(cluster, |cluster| cluster.alias = alias.to_owned());
         }
-        self.edit_cluster(cluster, |cluster| cluster.is_alias_fixed = alias.is_some());
+        self.edit_cluster(cluster, |cluster| {
+            cluster.is_alias_fixed = alias.is_some();
+            cluster.declined_alias = None;
+        });
         Ok(())
     }
 
@@ -82,6 +92,8 @@ impl Registry {
             Some(Hold { owner, reason, .. }) => Err(Refused(format!("{key} is in maintenance by {owner}: {reason}"))),
             None => {
                 server.maintenance = Some(maintenance);
+                server.has_hidden_differences = false;
+                server.was_read_only = false;
                 Ok(())
             }
         })?

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::discovery::{Answering, Sightings};
 use super::{Cluster, ClusterId, Registry, Standing};
 use crate::sighting::Verdict;
-use crate::{Flavor, Gtids, Instance, InstanceKey, Policy, Thread};
+use crate::{Flavor, Gtids, Instance, InstanceKey, Policy, Protection, Thread};
 
 /// How many UUIDs of primaries a cluster remembers. Each restore from a backup may add one.
 const ORIGINS_MAX: usize = 256;
@@ -21,7 +21,7 @@ impl Cluster {
 }
 
 /// The alias that a query or a pattern gives to the cluster that this server would lead.
-fn declared_alias<'a>(key: &InstanceKey, instance: &'a Instance, policy: &'a Policy) -> Option<&'a String> {
+pub(crate) fn declared_alias<'a>(key: &InstanceKey, instance: &'a Instance, policy: &'a Policy) -> Option<&'a String> {
     Some(&instance.labels.cluster_alias).filter(|alias| !alias.is_empty()).or_else(|| {
         let name = key.to_string();
         policy.aliases.iter().find(|(pattern, _)| pattern.is_match(&name)).map(|(_, alias)| alias)
@@ -107,6 +107,11 @@ impl Registry {
         let is_confirmed = is_writable(&primary) || (is_confirmed && primary == old);
         let is_settled = primary != old || is_writable(&old);
         self.edit_cluster(id, |cluster| {
+            if primary != old {
+                // Nothing is known about how the new one has waited.
+                cluster.protection = Protection::Off;
+                cluster.open_since_s = None;
+            }
             (cluster.primary, cluster.is_confirmed) = (primary, is_confirmed);
             cluster.is_left_read_only &= !is_settled;
         });
@@ -143,8 +148,15 @@ impl Registry {
         let alias = declared_alias(&cluster.primary, primary, policy);
         let labels = &primary.labels;
         let alias = alias.filter(|alias| !cluster.is_alias_fixed && **alias != cluster.alias);
+        let alias = alias.filter(|alias| cluster.declined_alias.as_ref() != Some(alias));
+        // It may be a copy of the cluster that has the name, and must not get its clients when that one is forgotten.
+        let is_in_use = |alias: &&String| {
+            self.clusters().any(|it| it.id != id && it.is_confirmed && it.alias.eq_ignore_ascii_case(alias))
+        };
+        let declined = alias.filter(is_in_use).cloned();
         let alias = alias.filter(|alias| self.check_alias(id, alias).is_ok());
         self.edit_cluster(id, |cluster| {
+            cluster.declined_alias = declined.or(cluster.declined_alias.take());
             if let Some(alias) = alias {
                 cluster.alias.clone_from(alias);
             }
@@ -154,22 +166,24 @@ impl Registry {
         });
     }
 
-    /// A restart undoes what a promotion has set. That matters if we are the ones who make the primary writable again.
-    pub(super) fn note_semi_sync(&mut self, id: ClusterId, answering: &Answering, policy: &Policy) {
-        self.edit_cluster(id, |cluster| cluster.requires_semi_sync = cluster.is_selected(&policy.require_semi_sync));
+    /// Notes which process takes the writes, to tell a restart from an operator's `read_only`.
+    pub(super) fn note_opening(&mut self, id: ClusterId, answering: &Answering) {
         let Some(primary) = self.cluster(id).and_then(|cluster| answering.get(&cluster.primary)) else { return };
-        let is_on = primary.semi_sync.is_source_enabled;
         self.edit_cluster(id, |cluster| {
-            cluster.has_met_requirement =
-                cluster.requires_semi_sync && (cluster.has_met_requirement || primary.semi_sync.is_required());
             if !primary.is_read_only {
-                let sync = &primary.semi_sync;
-                cluster.durable_wait_count = (sync.is_source_active && sync.waits_long()).then_some(sync.wait_count);
+                cluster.open_since_s = primary.started_s.or(cluster.open_since_s);
+            } else if cluster.open_since_s == primary.started_s {
+                cluster.open_since_s = None;
             }
-            cluster.was_semi_sync = is_on || (cluster.was_semi_sync && primary.is_read_only);
-            cluster.awaits_semi_sync =
-                !is_on && (cluster.awaits_semi_sync || (cluster.was_semi_sync && policy.recovers_read_only));
         });
+    }
+
+    /// Notes for which primaries an agent holds a lease.
+    pub fn note_leases(&mut self, is_held: impl Fn(&InstanceKey) -> bool) {
+        let changed = self.clusters().filter(|it| it.has_lease != is_held(&it.primary));
+        for id in changed.map(|it| it.id).collect::<Vec<_>>() {
+            self.edit_cluster(id, |cluster| cluster.has_lease = !cluster.has_lease);
+        }
     }
 
     /// Notes the UUID of a primary of MySQL, or what one of MariaDB has from servers that no longer write. Both change only
@@ -245,13 +259,18 @@ impl Registry {
             primary: primary.clone(),
             is_confirmed: false,
             is_left_read_only: false,
+            open_since_s: None,
+            has_lease: false,
             alias,
             is_alias_fixed: false,
+            declined_alias: None,
             domain: String::new(),
             history: Gtids::default(),
             prehistory: None,
             awaits_semi_sync: false,
             was_semi_sync: false,
+            is_synchronous: false,
+            protection: Protection::Off,
             requires_semi_sync: false,
             has_met_requirement: false,
             durable_wait_count: None,

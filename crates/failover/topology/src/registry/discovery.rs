@@ -4,6 +4,7 @@
 //! A cluster with a recovery under way is left alone: its topology is in flux, and the recovery says how it ends.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
 use super::{ClusterId, LOST_IN_RECOVERY, Locality, Registry, Standing};
@@ -30,8 +31,8 @@ impl Registry {
         for (key, _) in sightings.iter().filter(|(_, seen)| !seen.is_up && seen.verdict != Verdict::Unknown) {
             self.edit_if_known(key, |server| server.silent_since_ms = server.silent_since_ms.or(Some(now_ms)));
         }
-        for instance in answering.values() {
-            self.add_neighbours(instance, policy, now_ms);
+        for (key, instance) in &answering {
+            self.add_neighbours(key, instance, policy, now_ms);
         }
         self.merge_names(&mut answering, sightings);
         self.keep_evidence(sightings);
@@ -45,7 +46,7 @@ impl Registry {
             elections.extend(self.follow_primary(id, &answering, sightings).map(|old| (id, old)));
             self.name_cluster(id, &answering, policy);
             self.extend_history(id, &answering);
-            self.note_semi_sync(id, &answering, policy);
+            self.note_opening(id, &answering);
         }
         for key in answering.keys() {
             self.split_by_alias(key, &answering, policy);
@@ -53,17 +54,31 @@ impl Registry {
         }
         let used: BTreeSet<ClusterId> = by_insertion(self.servers().filter_map(|(_, server)| server.cluster));
         self.clusters.retain(|id, _| used.contains(id));
+        let held: BTreeSet<ClusterId> =
+            by_insertion(self.active_recoveries().filter(|it| it.holds_protection()).map(|it| it.cluster));
+        for id in used.difference(&held) {
+            self.note_durability(*id, sightings, policy);
+        }
         elections
     }
 
-    fn add_neighbours(&mut self, instance: &Instance, policy: &Policy, now_ms: u64) {
+    /// Only a server's administrator can give it a source or a group. But whoever may replicate can name a replica.
+    fn add_neighbours(&mut self, key: &InstanceKey, instance: &Instance, policy: &Policy, now_ms: u64) {
+        let is_trusted = self.server(key).is_some_and(|server| !server.is_untrusted);
         let sources = instance.channels.iter().filter_map(|channel| channel.source.as_ref());
         let members = instance.group.iter().flat_map(|group| &group.members);
-        for name in sources.chain(&instance.replicas).chain(members).chain(&instance.own_name) {
-            if self.server(self.canonical(name)).is_none() && !is_listed(&policy.ignored, name) {
-                // Beyond the limit, discovery just stops.
-                let _ = self.add(name, now_ms);
+        let configured = sources.chain(members).chain(&instance.own_name).map(|name| (name, true));
+        for (name, is_configured) in configured.chain(instance.replicas.iter().map(|name| (name, false))) {
+            let known = self.server(name).or_else(|| self.server(self.canonical(name)));
+            if known.is_some_and(|server| !server.is_untrusted) || is_listed(&policy.ignored, name) {
+                continue;
             }
+            let is_vouched_for = is_trusted && (is_configured || is_expected_replica(name, key, policy));
+            // Beyond the limit, discovery just stops.
+            let _ = match is_vouched_for || is_listed(&policy.trusted, name) {
+                true => self.add(name, now_ms),
+                false => self.add_untrusted(name, now_ms),
+            };
         }
     }
 
@@ -153,14 +168,17 @@ impl Registry {
                 (source, instance.server_id, Locality::of(&instance.labels));
             server.was_deposed =
                 server.standing == Standing::Deposed || (server.was_deposed && instance.is_transaction_read_only);
+            server.was_read_only |= instance.is_read_only && server.source.is_some() && server.maintenance.is_none();
             server.group_kind = instance.group.as_ref().map(|group| group.kind);
             server.left_stopped.take_if(|name| !is_outdated && !instance.is_stopped(name));
             if let Some(channel) = instance.channel().filter(|channel| !channel.options.is_empty()) {
                 server.channel_options.clone_from(&channel.options);
             }
-            // Observers may each get a different part of a name's addresses.
+            // Observers may each get a different part of a name's addresses. One on the same host may get only loopback.
+            let is_local = instance.addresses.iter().all(IpAddr::is_loopback);
             let is_valid = |last: &LastAddress| {
-                last.identity == instance.identity && last.addresses.iter().any(|it| instance.addresses.contains(it))
+                let agrees = |it: &IpAddr| instance.addresses.contains(it) || (is_local && !it.is_loopback());
+                last.identity == instance.identity && last.addresses.iter().any(agrees)
             };
             if !instance.addresses.is_empty() && !server.address.as_ref().is_some_and(is_valid) {
                 let addresses = instance.addresses.clone();
@@ -190,4 +208,15 @@ impl Registry {
     pub(crate) fn is_cut_loose_by_hand(&self, key: &InstanceKey, instance: &Instance) -> bool {
         instance.channels.is_empty() && !(instance.is_read_only && self.is_failed_co_primary(key))
     }
+}
+
+/// Whether a replica is on the host of its source, or has a name that the configuration expects. A pattern such as `^db`
+/// also matches names in other people's domains.
+fn is_expected_replica(name: &InstanceKey, source: &InstanceKey, policy: &Policy) -> bool {
+    let domain = |key: &InstanceKey| {
+        let is_name = key.host().parse::<IpAddr>().is_err();
+        key.host().split_once('.').filter(|_| is_name).map(|(_, domain)| domain.to_owned())
+    };
+    let has_alias = || policy.aliases.iter().any(|(pattern, _)| pattern.is_match(&name.to_string()));
+    name.host() == source.host() || (domain(name) == domain(source) && has_alias())
 }

@@ -50,11 +50,11 @@ impl Registry {
             || !self.lost_in_failover(key, &instance.executed, primary).is_empty()
     }
 
-    /// Those of a replica's errant transactions that have only emptied `MEMORY` tables.
-    pub(crate) fn emptied(&self, key: &InstanceKey, instance: &Instance) -> Gtids {
+    /// Those of a replica's errant transactions that change no data.
+    pub(crate) fn harmless(&self, key: &InstanceKey, instance: &Instance) -> Gtids {
         let Some((server, cluster)) = self.server(key).zip(self.cluster_of(key)) else { return Gtids::default() };
-        let hides_nothing = instance.before_emptied.without(&cluster.history).without(&server.emptied).is_empty();
-        if hides_nothing { server.emptied.clone().union(&instance.emptied) } else { server.emptied.clone() }
+        let hides_nothing = instance.before_harmless.without(&cluster.history).without(&server.harmless).is_empty();
+        if hides_nothing { server.harmless.clone().union(&instance.harmless) } else { server.harmless.clone() }
     }
 
     /// Those of the transactions that were first committed on a primary, which need not answer.
@@ -122,8 +122,13 @@ impl Registry {
     /// Counts what a deposed primary turns out to have beyond its successor, when it answers again.
     fn note_late_loss(&mut self, key: &InstanceKey, instance: &Instance, sightings: &Sightings) {
         let Some(recovery) = self.replacement_of(key).filter(|it| it.ended_ms.is_some()) else { return };
+        let has_restarted = recovery.last_seen.as_ref().is_some_and(|it| sightings[key].may_have_started_after(it.0));
+        // Until it restarted, its commits waited for replicas. No client was told of those that none has.
+        let waited = instance.executed_at_start.as_ref().filter(|_| has_restarted).unwrap_or(&instance.executed);
+        let waited = recovery.had_all_acknowledged.then_some(waited);
         let count = recovery.promoted_with.as_ref().map_or(0, |kept| {
-            instance.own_transactions().beyond(kept).max(self.reused_gtids(key, kept, sightings).unwrap_or(0))
+            let lost = instance.own_transactions().beyond(&waited.into_iter().fold(kept.clone(), Gtids::union));
+            lost.max(self.reused_gtids(key, kept, sightings).unwrap_or(0))
         });
         let id = recovery.id;
         if let Some(recovery) = self.recoveries.get_mut(&id).filter(|it| count > it.lost_transactions) {
@@ -131,10 +136,40 @@ impl Registry {
         }
     }
 
+    /// Notes that a server's rows may be wrong although its GTIDs look right, and so may those of its replicas. In a
+    /// maintenance, the operator answers for that.
+    pub fn note_hidden_differences(&mut self, key: &InstanceKey) {
+        if self.server(key).is_none_or(|server| server.maintenance.is_some()) {
+            return;
+        }
+        let primary = self.cluster_of(key).map(|cluster| &cluster.primary);
+        let others = self.servers().map(|(other, _)| other).filter(|other| Some(*other) != primary);
+        let same_cluster = others.filter(|other| self.cluster_of(other).map(|it| &it.primary) == primary);
+        let below: Vec<_> = same_cluster.filter(|other| self.ancestors(other).contains(key)).cloned().collect();
+        for other in below {
+            self.edit_if_known(&other, |server| server.has_hidden_differences = true);
+        }
+    }
+
+    /// A replica skips what has its own `server_id`. Only its own source would refuse it for that.
+    pub(crate) fn shares_server_id(&self, key: &InstanceKey, instance: &Instance) -> bool {
+        let Some(source) = instance.channel().filter(|it| it.receiver == Thread::Running).and(instance.upstream())
+        else {
+            return false;
+        };
+        let above = self.ancestors(self.canonical(source));
+        let mut others = above.iter().skip(1).filter(|it| *it != key).filter_map(|it| self.server(it));
+        others.any(|server| server.server_id == instance.server_id)
+    }
+
     pub(super) fn keep_evidence(&mut self, sightings: &Sightings) {
         for (key, sighting) in sightings {
             self.note_rewinding(key, sightings);
             self.note_relay_log(key, sightings);
+            let is_noted = self.server(key).is_none_or(|it| it.has_hidden_differences || it.same_as.is_some());
+            if !is_noted && sighting.current().is_some_and(|it| self.shares_server_id(key, it)) {
+                self.note_hidden_differences(key);
+            }
             // In maintenance, somebody may be loading a dump.
             let is_deposed = self.is_deposed(key) && self.servers[key].maintenance.is_none();
             if let Some(instance) = sighting.current().filter(|_| is_deposed) {
@@ -145,10 +180,10 @@ impl Registry {
             }
             if let Some(instance) = sighting.current().filter(|it| it.version.flavor == Flavor::Mariadb) {
                 // Observers forget these when they restart. On MySQL, the primary adopts them.
-                let emptied = self.emptied(key, instance);
-                let emptied = emptied.select_entries(|domain, origin, _| instance.executed.has_entry(domain, origin));
-                if self.server(key).is_some_and(|server| server.emptied != emptied) {
-                    self.edit_if_known(key, |server| server.emptied = emptied);
+                let harmless = self.harmless(key, instance);
+                let harmless = harmless.select_entries(|domain, origin, _| instance.executed.has_entry(domain, origin));
+                if self.server(key).is_some_and(|server| server.harmless != harmless) {
+                    self.edit_if_known(key, |server| server.harmless = harmless);
                 }
             }
             self.note_rewind_of_primary(key, sightings);

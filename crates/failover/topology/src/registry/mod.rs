@@ -7,6 +7,7 @@ mod annotations;
 mod clusters;
 mod discovery;
 mod documents;
+mod durability;
 mod evidence;
 mod rebuilds;
 mod recoveries;
@@ -19,13 +20,14 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 pub use annotations::check_alias_text;
+pub(crate) use clusters::declared_alias;
 pub use documents::DocumentError;
 pub use rebuilds::Rebuild;
 
 use crate::recovery::Recovery;
 use crate::{
     Action, ChannelOptions, ClusterFilter, GroupKind, Gtids, Instance, InstanceKey, Labels, LastAddress, PromotionRule,
-    RecoveryError, Resume,
+    Protection, RecoveryError, Resume,
 };
 
 pub use crate::recovery::{ClusterId, Locality};
@@ -70,6 +72,8 @@ pub struct Server {
     pub source: Option<InstanceKey>,
     /// Set if this is only another name of that server.
     pub same_as: Option<InstanceKey>,
+    /// Whether it is known only because it has attached itself as a replica. It is not sent our password.
+    pub is_untrusted: bool,
     /// Its `server_id` when it last answered.
     pub server_id: u32,
     /// Where it was when it last answered.
@@ -82,6 +86,11 @@ pub struct Server {
     pub standing: Standing,
     /// Whether it is deposed, or still refuses privileged writes because it was.
     pub(crate) was_deposed: bool,
+    /// Whether it was seen as a read-only replica since its last maintenance.
+    pub(crate) was_read_only: bool,
+    /// Whether it has skipped or disowned transactions, so that its GTIDs look right and its rows may not be. A
+    /// maintenance ends that.
+    pub(crate) has_hidden_differences: bool,
     /// Whether its GTIDs may stand for different transactions than they do elsewhere.
     pub may_have_diverged: bool,
     /// Whether it was seen without transactions that it once wrote. Only a maintenance or a rebuild ends that: after it has
@@ -95,8 +104,9 @@ pub struct Server {
     pub(crate) rewind_accepted_ms: Option<u64>,
     /// For MariaDB: what its primary had with this server's `server_id`, when it last lacked none of that.
     pub(crate) own_on_primary: Option<Gtids>,
-    /// For MariaDB: the transactions with which it has emptied its `MEMORY` tables.
-    pub(crate) emptied: Gtids,
+    /// For MariaDB: those of its own transactions that change no data.
+    #[serde(rename = "emptied")]
+    pub(crate) harmless: Gtids,
     /// While a recovery has left it out: the `server_id` of the replaced primary, and what the successor had.
     pub(crate) left_at: Option<(u32, Gtids)>,
     /// The kind of group that it was in when it last answered.
@@ -177,10 +187,19 @@ pub struct Cluster {
     /// Whether a recovery that has failed may have left that server read-only, which is then undone at the first
     /// chance.
     pub is_left_read_only: bool,
+    /// When the process started that was last seen to take the writes. `None` once somebody has made that one read-only.
+    #[serde(default)]
+    pub(crate) open_since_s: Option<u64>,
+    /// Whether an agent holds a lease for that server. It makes it read-only whenever the lease runs out.
+    #[serde(default)]
+    pub(crate) has_lease: bool,
     /// Unique. Without any other, the name of its first primary; so it too outlasts a failover.
     pub alias: String,
     /// Whether an operator has set the alias. Queries and patterns don't change it then.
     pub is_alias_fixed: bool,
+    /// An alias that a query or a pattern gave it while a different cluster had that. It never takes it by itself.
+    #[serde(default)]
+    pub(crate) declined_alias: Option<String>,
     /// Its domain; empty for none.
     pub domain: String,
     /// What its primaries of MariaDB have had from other servers.
@@ -195,7 +214,12 @@ pub struct Cluster {
     /// Whether they did when its primary last took writes.
     #[serde(default)]
     pub(crate) was_semi_sync: bool,
-    /// Whether the policy requires that they do.
+    /// Whether the policy makes them wait.
+    #[serde(default)]
+    pub is_synchronous: bool,
+    #[serde(default)]
+    pub protection: Protection,
+    /// Whether the policy makes them wait even if no replica can acknowledge.
     #[serde(default)]
     pub requires_semi_sync: bool,
     /// Whether that has ever held. From then on, it holds even if no replica can acknowledge.
@@ -243,7 +267,7 @@ impl Refused {
 
 impl Cluster {
     /// Whether any of the filters selects it.
-    pub(crate) fn is_selected(&self, filters: &[ClusterFilter]) -> bool {
+    pub fn is_selected(&self, filters: &[ClusterFilter]) -> bool {
         filters.iter().any(|filter| filter.matches(&self.primary.to_string(), &self.alias))
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::annotations::check_text;
 use super::{Cluster, ClusterId, Hold, LOST_IN_RECOVERY, Refused, Registry, Standing, edit};
 use crate::recovery::{Acknowledgement, Fate, Kind, Member, Recovery};
-use crate::{Instance, InstanceKey};
+use crate::{Instance, InstanceKey, Protection};
 
 /// How many recoveries are kept. One of the older half is dropped; if possible, none that may block its cluster.
 const RECOVERIES_MAX: usize = 500;
@@ -147,7 +147,9 @@ impl Registry {
     fn promote(&mut self, recovery: &Recovery, successor: &InstanceKey) {
         self.edit_cluster(recovery.cluster, |it| {
             (it.primary, it.is_confirmed, it.is_left_read_only) = (successor.clone(), true, false);
-            it.awaits_semi_sync = recovery.was_semi_sync;
+            it.was_semi_sync = recovery.was_semi_sync;
+            it.awaits_semi_sync = recovery.was_semi_sync && !recovery.is_synchronous;
+            it.protection = recovery.protection.clone();
         });
         self.edit_if_known(successor, |it| (it.source, it.downtime, it.standing) = (None, None, Standing::Member));
         for key in &recovery.fenced {
@@ -251,7 +253,11 @@ impl Registry {
             });
         }
         for cluster in self.clusters.values_mut() {
-            edit(cluster, |it| (it.is_confirmed, it.is_left_read_only, it.awaits_semi_sync) = (false, false, false));
+            edit(cluster, |it| {
+                (it.is_confirmed, it.is_left_read_only, it.awaits_semi_sync) = (false, false, false);
+                it.protection = Protection::Off;
+                it.open_since_s = None;
+            });
         }
     }
 }

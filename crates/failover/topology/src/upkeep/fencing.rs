@@ -5,10 +5,7 @@ use crate::machine::fence;
 use crate::registry::{Server, Standing};
 use crate::{Action, Channel, Fate, Instance, InstanceKey, Kind, Picture, Symptom, Task};
 
-/// For how long an old primary refuses privileged writes as a replica. By then its clients have found the new one.
-/// It can't stay so: readers could not create temporary tables, and an applier that is started by hand would fail.
-const PRIVILEGED_WRITES_PAUSE_MS: u64 = 30_000;
-/// What the applier fails with then.
+/// What an applier fails with if it is started by hand on a server that refuses privileged writes.
 const READ_ONLY_TRANSACTION: u32 = 1792;
 
 /// What closes a server that must take no writes, if it may be open and can be told to stop. It need not answer a whole
@@ -42,6 +39,7 @@ pub(super) fn close(
         // A fence would kill the session that is loading it, or break the applier that is being started.
         _ if is_spared && last.is_some_and(|it| it.is_read_only) => Vec::new(),
         Some(_) => vec![Action::SetReadOnly { grace_ms: Some(0) }, Action::KillClients],
+        None if is_deposed => [fence(), vec![Action::KillRemoteClients]].concat(),
         None => fence(),
     };
     actions.extend(last.map_or(is_deposed, writes_events).then_some(Action::StopEvents));
@@ -55,7 +53,8 @@ pub(super) fn evictions(picture: &Picture) -> impl Iterator<Item = (Chore, Task)
     picture.evicting.iter().filter(is_due).map(move |key| (Chore::Evict, task(key)))
 }
 
-/// What ends the refusal of privileged writes on a server that we have fenced, if that is due.
+/// What lifts a fence on MariaDB, as far as that is due. A replica goes on refusing privileged writes: nothing tells when its
+/// last client has found the new primary.
 pub(super) fn allow_privileged_writes(
     key: &InstanceKey,
     server: &Server,
@@ -67,17 +66,18 @@ pub(super) fn allow_privileged_writes(
     }
     let has_lock = instance.has_fence_lock == Some(true);
     let mut recoveries = picture.registry.recoveries().rev();
-    let ended_ms = match recoveries.find(|it| it.failed == *key && !matches!(it.kind, Kind::Detection | Kind::Rehome)) {
-        Some(recovery) => recovery.ended_ms?,
-        None => (server.was_deposed || has_lock).then_some(0)?,
+    let is_ours = match recoveries.find(|it| it.failed == *key && !matches!(it.kind, Kind::Detection | Kind::Rehome)) {
+        Some(recovery) => recovery.ended_ms.is_some(),
+        None => server.was_deposed || has_lock,
     };
-    let since_ms = picture.sightings.get(key)?.streams.iter().map(|it| it.state_since_ms).fold(ended_ms, u64::max);
     let is_hurt = |it: &&Channel| it.applier_error.as_ref().is_some_and(|error| error.code == READ_ONLY_TRANSACTION);
-    let starts: Vec<_> = instance.channels.iter().filter(is_hurt).map(|it| Action::Start(it.name.clone())).collect();
+    let starts = instance.channels.iter().filter(is_hurt).map(|it| Action::Start(it.name.clone()));
     // A read-only primary may be without its lease, and stays fenced.
     let is_replica = !instance.channels.is_empty() && !picture.is_primary(key);
-    let has_waited = has_lock || picture.now_ms >= since_ms + PRIVILEGED_WRITES_PAUSE_MS;
-    let is_due =
-        (is_replica && has_waited) || server.maintenance.is_some() || !instance.is_read_only || !starts.is_empty();
-    is_due.then(|| (Chore::AllowPrivilegedWrites, [vec![Action::AllowPrivilegedWrites], starts].concat()))
+    let lift = match server.maintenance.is_some() || !instance.is_read_only {
+        true => Some(Action::AllowPrivilegedWrites),
+        false => (is_replica && has_lock).then_some(Action::ReleaseFenceLock),
+    };
+    let actions: Vec<_> = lift.into_iter().chain(starts).collect();
+    (is_ours && !actions.is_empty()).then_some((Chore::AllowPrivilegedWrites, actions))
 }

@@ -20,15 +20,18 @@ pub enum Chore {
     /// A primary was replaced a moment ago, and clients may have been sent back to it.
     #[strum(serialize = "disconnect-clients")]
     Evict,
-    /// A replica has emptied its `MEMORY` tables. The primary commits those GTIDs too, so that they are not errant.
+    /// A replica of MySQL has harmless transactions. The primary commits those GTIDs too, so that they are not errant.
     #[strum(serialize = "inject-empty")]
     Adopt,
+    /// A harmless transaction has stopped an applier of MariaDB.
+    PassHarmless,
     /// A replica is connected to a source that no observer reaches, and hears nothing. A new connection tells whether
     /// the source is idle or gone, long before the replica's own time-out would.
     Reconnect,
     /// That source answers again, and the replica would not try it for a minute.
     Retry,
-    /// A former primary has refused privileged writes for long enough.
+    /// What is left of a fence is in the way.
+    #[strum(serialize = "lift-fence")]
     AllowPrivilegedWrites,
     /// A replica is writable.
     MakeReadOnly,
@@ -41,6 +44,10 @@ pub enum Chore {
     /// The primary has too few or too many semi-synchronous replicas.
     #[strum(serialize = "adjust-semi-sync")]
     SemiSync,
+    /// It has enough of them, and its commits don't wait.
+    RequireSemiSync,
+    /// The registry says that no replica may be promoted, and the primary still waits for one.
+    CommitAlone,
     /// Enough of them have received the commits that wait.
     ReleaseCommits,
     /// The primary still has the connection of one that is down. It would notice only after many minutes.
@@ -56,13 +63,13 @@ impl Chore {
     /// How long after a try there is no other for the same server.
     pub fn pause_ms(self) -> u64 {
         match self {
-            Self::Fence => 100,
+            Self::Fence | Self::CommitAlone => 100,
+            Self::RequireSemiSync | Self::PassHarmless => 1_000,
+            Self::SemiSync => 3_000,
             Self::Evict => 500,
             Self::Adopt | Self::Restart | Self::AllowPrivilegedWrites | Self::MakeReadOnly => 2_000,
             Self::Reconnect | Self::Retry => 30_000,
-            Self::Rejoin | Self::MakeWritable | Self::SemiSync | Self::ReleaseCommits | Self::DisconnectReplica => {
-                10_000
-            }
+            Self::Rejoin | Self::MakeWritable | Self::ReleaseCommits | Self::DisconnectReplica => 10_000,
         }
     }
 }
@@ -98,11 +105,10 @@ pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(
     for finding in findings.iter().filter(is_in_service) {
         chores.extend(repair(finding, picture, policy).filter(|_| is_free(&finding.key)));
     }
-    for cluster in registry.clusters().filter(|it| it.requires_semi_sync || it.awaits_semi_sync) {
-        let tasks = semi_sync::keep(cluster, picture, policy).into_iter().filter(|task| is_free(&task.key));
-        chores.extend(tasks.map(|task| (Chore::SemiSync, task)));
-    }
     for cluster in registry.clusters() {
+        // We have made its commits wait, so we end that even in a maintenance.
+        chores.extend(semi_sync::commit_alone(cluster, picture));
+        chores.extend(semi_sync::keep(cluster, picture, policy).into_iter().filter(|(_, task)| is_free(&task.key)));
         let task = semi_sync::disconnect_dead(cluster, picture);
         let task = task.filter(|task| cluster.is_selected(&policy.recover_primaries) && is_free(&task.key));
         chores.extend(task.map(|task| (Chore::DisconnectReplica, task)));
@@ -112,19 +118,23 @@ pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(
 
 fn repair(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<(Chore, Task)> {
     let cluster = picture.registry.cluster(finding.cluster)?;
-    let may_add_replicas = policy.recovers_semi_sync || policy.enforces_semi_sync_count || cluster.requires_semi_sync;
+    let is_recovered = cluster.is_selected(&policy.recover_primaries);
+    let may_add_replicas = policy.recovers_semi_sync.unwrap_or(is_recovered)
+        || policy.enforces_semi_sync_count
+        || cluster.requires_semi_sync;
+    let is_due_to_reopen = || picture.current(&cluster.primary).is_some_and(|it| cluster.is_due_to_reopen(it, policy));
     match finding.code? {
-        Code::ReadOnlyPrimary if policy.recovers_read_only || cluster.is_left_read_only => {
-            let actions = semi_sync::before_writes(cluster, picture, policy).into_iter().chain([Action::SetWritable]);
+        Code::ReadOnlyPrimary if cluster.is_left_read_only || is_due_to_reopen() => {
+            let actions = semi_sync::before_writes(cluster, picture).into_iter().chain([Action::SetWritable]);
             let task = Task { key: cluster.primary.clone(), actions: actions.collect() };
             may_reopen(cluster, picture).then_some((Chore::MakeWritable, task))
         }
+        // Its commits are released only after the registry has noted that.
+        Code::SemiSyncLocked if cluster.may_go_alone() => None,
         Code::SemiSyncLocked if may_add_replicas => {
             semi_sync::release(&finding.key, picture).or_else(|| semi_sync::add_replica(&finding.key, picture))
         }
-        Code::SemiSyncLocked if cluster.is_selected(&policy.recover_primaries) => {
-            semi_sync::release(&finding.key, picture)
-        }
+        Code::SemiSyncLocked if is_recovered => semi_sync::release(&finding.key, picture),
         Code::TooManySemiSyncReplicas => semi_sync::drop_surplus(&finding.key, picture),
         _ => None,
     }
@@ -144,12 +154,9 @@ fn may_reopen(cluster: &Cluster, picture: &Picture) -> bool {
         && !picture.ancestors(key).into_iter().any(is_top)
         && registry.failed_candidates(cluster).into_iter().all(|(key, member)| is_closed(key, member, picture));
     let is_informed = cluster.is_left_read_only || are_replicas_probed_since_read_only(key, picture);
-    let is_whole = picture.replica_ahead_of(key).is_none()
-        && picture.before_rewind(key).is_none()
-        && registry.missing_witness(key, &picture.sightings).is_none();
     // A rebuild may have closed it.
     let is_copied = cluster.is_left_read_only && registry.is_rebuilding(cluster.id);
-    is_alone && is_informed && cluster.is_confirmed && is_whole && !is_copied
+    is_alone && is_informed && cluster.is_confirmed && picture.is_whole(key) && !is_copied
 }
 
 /// Older answers can't show that a replica is ahead of a restarted primary, or that somebody has promoted it.

@@ -3,7 +3,7 @@
 use super::Chore;
 use crate::machine::{demote_semi_sync, unblock};
 use crate::picture::{CONNECTION_ERRORS, REFUSALS};
-use crate::registry::{Server, Standing};
+use crate::registry::{Server, Standing, declared_alias};
 use crate::sighting::Verdict;
 use crate::{
     Action, Channel, Duty, Flavor, Hearing, Instance, InstanceKey, Member, Picture, Policy, Resume, Symptom, Task,
@@ -27,10 +27,7 @@ pub(super) fn resume(
         return Some((Chore::Rejoin, resets));
     }
     let is_left_out = server.standing != Standing::Member;
-    if is_left_out
-        && policy.rejoins
-        && let Some(actions) = rejoin(key, instance, &server.standing, picture, policy)
-    {
+    if is_left_out && let Some(actions) = rejoin(key, instance, &server.standing, picture) {
         return Some((Chore::Rejoin, actions));
     }
     match &server.left_stopped {
@@ -38,7 +35,10 @@ pub(super) fn resume(
             let start = if server.is_left_paused { Action::StartReceiver } else { Action::Start };
             Some((Chore::Restart, vec![start(channel.clone())]))
         }
-        _ if policy.enforces_read_only && is_writable_replica(key, server, instance, picture) => {
+        _ if is_recovered(key, picture, policy) && picture.is_stopped_by_harmless(key) => {
+            Some((Chore::PassHarmless, vec![Action::PassHarmless(instance.channel()?.name.clone())]))
+        }
+        _ if has_become_writable(key, server, instance, picture, policy) => {
             Some((Chore::MakeReadOnly, vec![Action::SetReadOnly { grace_ms: Some(policy.grace_ms) }]))
         }
         _ => {
@@ -49,15 +49,26 @@ pub(super) fn resume(
     }
 }
 
-/// While the primary takes no writes, somebody may be promoting this replica by hand.
-fn is_writable_replica(key: &InstanceKey, server: &Server, instance: &Instance, picture: &Picture) -> bool {
-    let primary = picture.registry.cluster_of(key).map(|cluster| &cluster.primary).filter(|primary| *primary != key);
-    !instance.is_read_only
-        && !instance.channels.is_empty()
-        && instance.group.is_none()
+fn is_recovered(key: &InstanceKey, picture: &Picture, policy: &Policy) -> bool {
+    picture.registry.cluster_of(key).is_some_and(|cluster| cluster.is_selected(&policy.recover_primaries))
+}
+
+/// A replica that was writable all along, or that has an alias of its own, may be the primary of a different cluster.
+fn has_become_writable(
+    key: &InstanceKey,
+    server: &Server,
+    instance: &Instance,
+    picture: &Picture,
+    policy: &Policy,
+) -> bool {
+    let is_own = |alias: &String| picture.registry.cluster_of(key).is_some_and(|cluster| cluster.alias == *alias);
+    // Somebody may have promoted it because the primary has died since its last probe.
+    let primary = picture.registry.cluster_of(key).and_then(|cluster| picture.sightings.get(&cluster.primary));
+    picture.is_second_writer(key, policy)
+        && primary.map(|it| it.seen_ms) >= picture.sightings[key].writable_since_ms
+        && server.was_read_only
         && server.downtime.is_none()
-        && picture.co_primary(key).is_none()
-        && primary.and_then(|primary| picture.current(primary)).is_some_and(|primary| !primary.is_read_only)
+        && declared_alias(key, instance, policy).is_none_or(is_own)
 }
 
 /// A channel that waits for its next try although its source answers, if we have caused that or writes depend on it.
@@ -88,13 +99,7 @@ fn quiet_channel(key: &InstanceKey, picture: &Picture) -> Option<String> {
 }
 
 /// What makes a left-out server a replica of the primary, if the primary has all that it has.
-fn rejoin(
-    key: &InstanceKey,
-    instance: &Instance,
-    standing: &Standing,
-    picture: &Picture,
-    policy: &Policy,
-) -> Option<Vec<Action>> {
+fn rejoin(key: &InstanceKey, instance: &Instance, standing: &Standing, picture: &Picture) -> Option<Vec<Action>> {
     let primary_key = &picture.registry.cluster_of(key)?.primary;
     let primary = picture.current(primary_key).filter(|primary| primary.has_gtids && instance.has_gtids)?;
     let from_primary = picture.channel(key, primary_key).map(|channel| channel.name.as_str());
@@ -118,7 +123,7 @@ fn rejoin(
     let before = if *standing == Standing::Deposed {
         [vec![Action::KillClients], demote_semi_sync(instance)].concat()
     } else {
-        unblock(key, name, picture, policy)
+        unblock(key, name, picture)
     };
     let start = match channel.and_then(|channel| as_paused(key, channel, picture)) {
         None => Some(Action::Start(name.to_owned())),
@@ -135,14 +140,14 @@ fn as_paused(key: &InstanceKey, channel: &Channel, picture: &Picture) -> Option<
     (member.is_paused || channel.delay_s > 0).then(|| Member { is_paused: true, ..member.clone() })
 }
 
-/// Has primaries commit the GTIDs with which their replicas have emptied `MEMORY` tables. Left errant, they would break the
-/// other replicas after a failover, once they are purged.
+/// Has primaries commit the GTIDs of their replicas' harmless transactions. Left errant, they would break the other
+/// replicas after a failover, once they are purged.
 pub(super) fn adoptions(picture: &Picture, policy: &Policy) -> impl Iterator<Item = (Chore, Task)> {
     picture.sightings.iter().filter_map(|(key, sighting)| {
-        let emptied =
-            &sighting.current().filter(|it| !it.emptied.is_empty() && it.version.flavor == Flavor::Mysql)?.emptied;
+        let harmless =
+            &sighting.current().filter(|it| !it.harmless.is_empty() && it.version.flavor == Flavor::Mysql)?.harmless;
         let cluster = picture.registry.cluster_of(key).filter(|it| it.is_selected(&policy.recover_primaries))?;
-        let missing = emptied.without(&picture.current(&cluster.primary).filter(|it| !it.is_read_only)?.executed);
+        let missing = harmless.without(&picture.current(&cluster.primary).filter(|it| !it.is_read_only)?.executed);
         let task = Task { key: cluster.primary.clone(), actions: vec![Action::InjectEmpty(missing.clone())] };
         (!missing.is_empty() && picture.is_member(key)).then_some((Chore::Adopt, task))
     })

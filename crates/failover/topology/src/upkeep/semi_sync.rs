@@ -1,9 +1,14 @@
-//! Keeps semi-synchronous replication as it was before a failover or a restart, or as the policy requires it.
+//! Keeps a cluster semi-synchronous while it has replicas. An asynchronous one keeps what was set up by hand.
 
 use std::cmp::Reverse;
 
 use super::Chore;
-use crate::{Action, Cluster, Instance, InstanceKey, Picture, Policy, Task, Thread, Verdict};
+use crate::history::History;
+use crate::machine::release_applier;
+use crate::{
+    Action, Cluster, Instance, InstanceKey, Picture, Policy, Protection, Reach, Recovery, Standing, Task, Thread,
+    Verdict,
+};
 
 /// For how long a replica that is down is disconnected from its primary. One that keeps returning is only cut off from us.
 const DISCONNECT_MS: u64 = 30_000;
@@ -26,11 +31,34 @@ fn rank(key: &InstanceKey, instance: &Instance, picture: &Picture) -> impl Ord +
 }
 
 /// What a cluster needs for its commits to wait for a replica.
-pub(super) fn keep(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Vec<Task> {
-    match cluster.requires_semi_sync {
-        true => require(cluster, picture, policy).unwrap_or_default(),
-        false => Vec::from_iter(restore(cluster, picture)),
+pub(super) fn keep(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Vec<(Chore, Task)> {
+    if !cluster.is_synchronous {
+        return Vec::from_iter(restore(cluster, picture).map(|task| (Chore::SemiSync, task)));
     }
+    let mut chores = require(cluster, picture, policy).unwrap_or_default();
+    for (key, _) in picture.registry.servers_of(cluster.id) {
+        let stop = is_feeding_deposed(key, picture).then_some(Action::SetSemiSyncReplica(false));
+        let action = stop.or_else(|| release_applier(key, picture).filter(|_| picture.is_member(key)));
+        let action = action.filter(|_| picture.current(key).is_some());
+        chores.extend(action.map(|action| (Chore::SemiSync, task(key, action))));
+    }
+    chores
+}
+
+/// Whether a replica that has missed a failover would let the old primary acknowledge commits.
+fn is_feeding_deposed(key: &InstanceKey, picture: &Picture) -> bool {
+    let is_deposed = |key| picture.registry.server(key).is_some_and(|it| it.standing == Standing::Deposed);
+    let is_connected = |source| picture.channel(key, source).is_some_and(|it| it.receiver != Thread::Stopped);
+    picture.instance(key).is_some_and(|it| it.semi_sync.is_replica_enabled)
+        && picture.sources(key).into_iter().any(|source| is_deposed(source) && is_connected(source))
+}
+
+/// Lets a primary go on without replicas, once the registry says that none may be promoted.
+pub(super) fn commit_alone(cluster: &Cluster, picture: &Picture) -> Option<(Chore, Task)> {
+    let is_held = || picture.registry.active_recovery(cluster.id).is_some_and(Recovery::holds_protection);
+    let waits = || picture.current(&cluster.primary).is_some_and(|it| it.semi_sync.is_source_enabled);
+    let is_due = cluster.protection == Protection::Ending && waits() && !is_held();
+    is_due.then(|| (Chore::CommitAlone, task(&cluster.primary, Action::SetSemiSyncSource(false))))
 }
 
 /// Lets the commits of a new primary wait for a replica, as those of the old one did, once it has such a replica.
@@ -43,39 +71,74 @@ fn restore(cluster: &Cluster, picture: &Picture) -> Option<Task> {
     (count >= sync.wait_count.max(1) as usize).then(|| task(key, Action::SetSemiSyncSource(true)))
 }
 
-/// Makes the right replicas acknowledge, and the primary wait for them. A primary that has never waited only begins to once
-/// it has them, so that declaring the policy stops no writes.
-fn require(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<Vec<Task>> {
-    let sync = &picture.current(&cluster.primary).filter(|it| it.group.is_none())?.semi_sync;
-    let working = replicas(&cluster.primary, picture).filter(|(_, it)| it.is_replicating());
-    let (fit, unfit): (Vec<_>, Vec<_>) = working.partition(|(key, _)| picture.may_acknowledge(key));
-    let has_enough =
-        fit.iter().filter(|(_, it)| it.semi_sync.is_replica_active).count() >= sync.wait_count.max(1) as usize;
-    let is_due = has_enough || cluster.has_met_requirement;
+/// Makes the right replicas acknowledge, and the primary wait for them. It begins to wait only once they keep up, so that
+/// this stops no writes.
+fn require(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<Vec<(Chore, Task)>> {
+    let primary = picture.current(&cluster.primary).filter(|it| it.semi_sync.is_available)?;
+    let sync = &primary.semi_sync;
+    let needed = sync.wait_count.max(1) as usize;
+    let working: Vec<_> = replicas(&cluster.primary, picture).filter(|(_, it)| it.is_replicating()).collect();
+    // A commit that only the primary's own site has would keep the other sites from taking over.
+    let is_remote =
+        |it: &Instance| it.labels.datacenter != primary.labels.datacenter && !it.labels.datacenter.is_empty();
+    let remote = working.iter().filter(|(key, it)| {
+        is_remote(it)
+            && it.semi_sync.is_replica_active
+            && picture.may_acknowledge(key)
+            && picture.verdict(key) == Verdict::Fine
+    });
+    let needs_local = policy.reach != Reach::Anywhere || remote.count() < needed;
+    let (fit, unfit): (Vec<_>, Vec<_>) =
+        working.into_iter().partition(|(key, it)| picture.may_acknowledge(key) && (needs_local || is_remote(it)));
+    let active = || fit.iter().filter(|(_, it)| it.semi_sync.is_replica_active);
+    let has_enough = active().count() >= needed;
+    let is_due = has_enough || cluster.has_met_requirement || cluster.protection.is_on();
     let wants_more = !(has_enough && policy.enforces_semi_sync_count);
     let (spare, unfit): (Vec<_>, Vec<_>) =
         unfit.into_iter().partition(|(key, _)| !has_enough && picture.is_last_resort(key));
-    let needs_spares = is_due && fit.len() < sync.wait_count.max(1) as usize;
+    let needs_spares = cluster.has_met_requirement && fit.len() < needed;
     let wanted = fit.iter().chain(spare.iter().filter(|_| needs_spares));
     let idle = wanted.filter(|(_, it)| !it.semi_sync.is_replica_active && wants_more);
     let worthless = unfit.iter().filter(|(_, it)| it.semi_sync.is_replica_enabled && is_due);
-    let mut tasks: Vec<_> = idle.map(|(key, _)| task(key, Action::SetSemiSyncReplica(true))).collect();
-    tasks.extend(worthless.map(|(key, _)| task(key, Action::SetSemiSyncReplica(false))));
-    if sync.is_available && !sync.is_required() && is_due {
-        tasks.push(task(&cluster.primary, Action::RequireSemiSync));
+    let switches = idle.map(|(key, _)| (key, true)).chain(worthless.map(|(key, _)| (key, false)));
+    let mut chores: Vec<_> =
+        switches.map(|(key, is_on)| (Chore::SemiSync, task(key, Action::SetSemiSyncReplica(is_on)))).collect();
+    let is_ready = || active().filter(|(key, _)| keeps_up(key, &cluster.primary, picture, policy)).count() >= needed;
+    if !sync.is_required() && cluster.protection != Protection::Ending && (cluster.has_met_requirement || is_ready()) {
+        chores.push((Chore::RequireSemiSync, task(&cluster.primary, Action::RequireSemiSync)));
     }
-    Some(tasks)
+    Some(chores)
+}
+
+/// Whether a replica has lately received what its primary had. One that is cut off from it still says that it replicates.
+fn keeps_up(key: &InstanceKey, primary_key: &InstanceKey, picture: &Picture, policy: &Policy) -> bool {
+    let Some((replica, primary)) = picture.current(key).zip(picture.current(primary_key)) else { return false };
+    let Some((channel, stream)) = picture.stream(key, primary_key) else { return false };
+    let seen_ms = picture.sightings[key].seen_ms;
+    // The two are probed at different times, and the primary's transactions are only sampled.
+    let span_ms = 2 * policy.probe_interval_ms.max(History::SPACING_MS);
+    let received = replica.received();
+    let (has_all, caught_up_ms) = if primary.has_gtids {
+        (primary.passable().beyond(&received) == 0, picture.sightings[primary_key].history.around(&received).0)
+    } else {
+        (primary.binlog.as_ref().is_some_and(|it| channel.received_position >= it.position), stream.moved_ms)
+    };
+    picture.verdict(key) == Verdict::Fine
+        && picture.now_ms <= seen_ms + span_ms
+        && (has_all || caught_up_ms.is_some_and(|at_ms| seen_ms <= at_ms + span_ms))
 }
 
 /// What a read-only primary needs before it takes writes. If a restart has turned its semi-synchronous replication off, that
 /// is undone, whether or not the registry has noted the restart and the replicas are back.
-pub(super) fn before_writes(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<Action> {
+pub(super) fn before_writes(cluster: &Cluster, picture: &Picture) -> Option<Action> {
     let sync = &picture.current(&cluster.primary)?.semi_sync;
-    if cluster.requires_semi_sync {
-        return Some(Action::RequireSemiSync);
+    if cluster.is_synchronous {
+        return cluster
+            .must_wait()
+            .then_some(Action::RequireSemiSync)
+            .filter(|_| sync.is_available || cluster.requires_semi_sync);
     }
-    let was_reset = policy.recovers_read_only && cluster.was_semi_sync && sync.is_available && !sync.is_source_enabled;
-    (was_reset || restore(cluster, picture).is_some()).then_some(Action::SetSemiSyncSource(true))
+    (cluster.was_semi_sync && sync.is_available && !sync.is_source_enabled).then_some(Action::SetSemiSyncSource(true))
 }
 
 /// Ends the wait of a primary's commits, if enough semi-synchronous replicas have them.

@@ -3,7 +3,7 @@
 //! ```text
 //! new                  starts afresh, with the servers on the indented lines: NAME WORD... (see servers.rs)
 //! set                  changes servers in the same way
-//! policy WORD...       changes the policy, which at first recovers everything
+//! policy WORD...       changes the policy, which at first recovers everything, asynchronously
 //! wait SECONDS
 //! restart              forgets all that is not in the registry
 //! note                 keeps the servers' answers for `restart late`
@@ -11,6 +11,7 @@
 //! record               updates the registry without probing first
 //! maintenance NAME | end-maintenance NAME
 //! clusters | analyse | upkeep | check | review | heartbeats | published | lost | rebuilds
+//! protection | problems | untrusted | forget-cluster ALIAS
 //! rebuild NAME [DONOR]         says what a rebuild would do
 //! recover [KIND [CANDIDATE]]   runs what the findings call for, or `forced` or `takeover`, to its end
 //! resume                       runs the recovery that is under way
@@ -29,7 +30,7 @@ use quorate_topology::*;
 
 use self::servers::{Described, OBSERVERS, key};
 
-quorate_transcript::transcripts!(play: analysis, discovery, durability, evidence, feeds, fitness, listing, losses, outages, overtaken, promotion, rebuilds, restarts, rivals, setbacks, takeover, upkeep_after);
+quorate_transcript::transcripts!(play: analysis, discovery, durability, evidence, feeds, fitness, listing, losses, outages, overtaken, promotion, protection, rebuilds, restarts, rivals, setbacks, takeover, trust, upkeep_after);
 
 #[derive(Default)]
 struct World {
@@ -57,13 +58,21 @@ fn play(path: &Path) {
     });
 }
 
+fn protection_of(cluster: &Cluster) -> String {
+    format!("{:?}", cluster.protection).split('(').next().unwrap().to_owned() + "\n"
+}
+
 impl World {
     fn run(&mut self, words: &[&str], lines: &[&str]) -> Option<String> {
         match words {
             ["new"] => {
                 let every = vec![ClusterFilter::parse("*").unwrap()];
-                let policy =
-                    Policy { recover_primaries: every.clone(), recover_intermediates: every, ..Policy::default() };
+                let policy = Policy {
+                    recover_primaries: every.clone(),
+                    recover_intermediates: every.clone(),
+                    asynchronous: every,
+                    ..Policy::default()
+                };
                 *self = Self { policy, now_ms: 1_000_000, ..Self::default() };
                 self.describe(lines);
             }
@@ -90,6 +99,22 @@ impl World {
             ["restore"] => self.registry.adjust_to_restore(self.now_ms, self.now_ms),
             ["before", kind, line @ ..] => self.surprise = Some(((*kind).to_owned(), line.join(" "))),
             ["clusters"] => return Some(self.clusters()),
+            ["protection"] => return Some(self.registry.clusters().map(protection_of).collect()),
+            ["problems"] => {
+                let picture = self.picture();
+                let findings = analyse(&picture, &self.policy);
+                let problems = problems(&findings, &picture, &self.policy);
+                return Some(problems.map(|(_, it)| format!("{} {}: {}\n", it.server, it.code, it.text)).collect());
+            }
+            ["untrusted"] => {
+                let untrusted = self.registry.names().filter(|(_, server)| server.is_untrusted);
+                return Some(untrusted.map(|(key, _)| format!("{key}\n")).collect());
+            }
+            ["forget-cluster", alias] => {
+                let id = self.registry.cluster_named(alias).unwrap().id;
+                self.servers.retain(|key, _| self.registry.cluster_of(key).is_none_or(|it| it.id != id));
+                self.registry.forget_cluster(id).unwrap();
+            }
             ["analyse"] => return Some(self.analyse()),
             ["check"] => return Some(self.check()),
             ["maintenance", name] => {
@@ -148,16 +173,19 @@ impl World {
     fn set_policy(&mut self, word: &str) {
         match word.split_once('=').unwrap_or((word, "")) {
             ("manual", _) => self.policy.recover_primaries.clear(),
-            ("loses", count) => self.policy.loss_max = Loss::Transactions(count.parse().unwrap()),
-            ("loss-max", count) => self.policy.promotion_loss_max = count.parse().ok(),
+            ("loses", count) => self.policy.loss_max = count.parse().unwrap(),
+            ("synchronous", _) => self.policy.asynchronous.clear(),
+            ("asynchronous", _) => self.policy.asynchronous = vec![ClusterFilter::parse("*").unwrap()],
+            ("alias", pattern) => self.policy.aliases.push((pattern.parse().unwrap(), "shop".to_owned())),
+            ("trusts", pattern) => self.policy.trusted.push(pattern.parse().unwrap()),
             ("lag-max", seconds) => self.policy.promotion_lag_max_s = seconds.parse().ok(),
-            ("enforces-read-only", _) => self.policy.enforces_read_only = true,
             ("only-co-primary", _) => self.policy.promotes_only_co_primary = true,
             ("same-datacenter", _) => self.policy.reach = Reach::Datacenter,
-            ("spares-blockers", _) => (self.policy.kills_blockers, self.policy.drain_patience_ms) = (false, 1_000),
-            ("repairs", _) => (self.policy.recovers_read_only, self.policy.enforces_semi_sync_count) = (true, true),
+            ("impatient", _) => self.policy.drain_patience_ms = 1_000,
+            ("repairs", _) => {
+                (self.policy.recovers_read_only, self.policy.enforces_semi_sync_count) = (Some(true), true)
+            }
             ("delay", seconds) => self.policy.delay_ms = seconds.parse::<u64>().unwrap() * 1_000,
-            ("falls-back", _) => self.policy.reads_fall_back = true,
             ("requires-semi-sync", _) => self.policy.require_semi_sync = vec![ClusterFilter::parse("*").unwrap()],
             ("rebuilds", _) => self.policy.rebuild_diverged = vec![ClusterFilter::parse("*").unwrap()],
             ("failing-hook", kind) => self.failing_hook = kind.to_owned(),
@@ -280,6 +308,7 @@ impl World {
                 Action::Follow { source, from: Resume::Gtids, .. } => format!("Follow({source})"),
                 Action::Follow { source, from: Resume::At(at), .. } => format!("Follow({source} at {at})"),
                 Action::TryFollowing(source, _) => format!("TryFollowing({source})"),
+                Action::SetWaitRules(rules) => format!("SetWaitRules({} ms)", rules.timeout_ms),
                 Action::SetReadOnly { .. } => "SetReadOnly".to_owned(),
                 Action::Fence { .. } => "Fence".to_owned(),
                 Action::VerifyNoBatch { .. } => "VerifyNoBatch".to_owned(),
@@ -376,9 +405,9 @@ fn recoveries_that_nobody_acknowledges_do_not_crowd_out_the_newest() {
 /// People's clusters hold such documents. Fields may be added if they have defaults.
 #[test]
 fn documents_of_version_1_are_read() {
-    let votes = ["documents.txt", "documents-1.1.txt", "documents-1.2.txt", "documents-1.3.txt"]
+    let votes = ["documents.txt", "documents-1.1.txt", "documents-1.2.txt", "documents-1.3.txt", "documents-1.4.txt"]
         .map(|name| read_fixture(name).votes);
-    assert_eq!(votes, [vec![], vec![], votes_of_each_kind(), votes_of_each_kind()]);
+    assert_eq!(votes, [vec![], vec![], votes_of_each_kind(), votes_of_each_kind(), votes_of_each_kind()]);
 }
 
 fn votes_of_each_kind() -> Vec<RecordedVote> {

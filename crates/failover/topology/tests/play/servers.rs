@@ -101,8 +101,12 @@ impl Described {
             "hung" => self.fail(Symptom::Hung, value),
             "unresolved" => self.fail(Symptom::Untried, value),
             "locked" => it.writes = Writes::Blocked,
+            "required" => it.semi_sync.timeout_ms = SemiSync::TIMEOUT_MS_MAX,
             "durable" => it.semi_sync.timeout_ms = 3_600_000,
-            "waiting" => it.semi_sync.waiting = 1,
+            "waiting" => it.semi_sync.waiting = value.parse().unwrap_or(1),
+            "clients" => it.semi_sync.clients = number() as u32,
+            "harmless" => it.harmless = Gtids::parse(value).unwrap(),
+            "id" => it.server_id = value.bytes().next().unwrap().into(),
             "freezes" => self.freezes = value.to_owned(),
             "unwelcome" => self.is_unwelcome = true,
             "writes-at" => self.writes_at = value.to_owned(),
@@ -207,14 +211,20 @@ impl Described {
             Action::SetWritable => (it.is_read_only, it.is_transaction_read_only) = (false, false),
             Action::Fence { .. } => (it.is_read_only, it.is_transaction_read_only) = (true, true),
             Action::RequireSemiSync => {
-                (it.semi_sync.is_source_enabled, it.semi_sync.timeout_ms) = (true, SemiSync::TIMEOUT_MS_MAX);
+                let sync = &mut it.semi_sync;
+                (sync.is_source_enabled, sync.is_source_active) = (true, true);
+                (sync.timeout_ms, sync.wait_count) = (SemiSync::TIMEOUT_MS_MAX, 1);
             }
             Action::SetSemiSyncReplica(is_on) => {
                 (it.semi_sync.is_replica_enabled, it.semi_sync.is_replica_active) = (*is_on, *is_on);
             }
             Action::AllowPrivilegedWrites => it.is_transaction_read_only = false,
             Action::StartEvents(events) => it.events = events.clone(),
-            Action::SetSemiSyncSource(is_on) => it.semi_sync.is_source_enabled = *is_on,
+            Action::SetSemiSyncSource(is_on) => {
+                it.semi_sync.is_source_enabled = *is_on;
+                it.semi_sync.is_source_active &= *is_on;
+            }
+            Action::PassHarmless(_) => (it.channels[0].applier, it.channels[0].applier_error) = (Thread::Running, None),
             Action::StopEvents => it.events.is_scheduler_on = false,
             Action::Start(_) if self.is_unwelcome && !it.channels.is_empty() => {
                 set_channel(&mut it.channels[0], "denied", "")
@@ -272,6 +282,7 @@ fn set_channel(channel: &mut Channel, name: &str, value: &str) {
         "not-applying" => channel.applier = Thread::Stopped,
         "applying" => channel.applier = Thread::Running,
         "broken" => (channel.applier, channel.applier_error) = (Thread::Stopped, error(1062)),
+        "out-of-order" => (channel.applier, channel.applier_error) = (Thread::Stopped, error(1950)),
         "detached" => (channel.detached_from, channel.receiver) = (channel.source.take(), Thread::Stopped),
         "our-account" => channel.has_our_account = true,
         "ignores" => _ = channel.options.insert("IGNORE_SERVER_IDS".to_owned(), value.to_owned()),

@@ -3,7 +3,7 @@
 use quorate_base::schema::Shape::{Bool, Duration, Int, List, Record, Text};
 use quorate_base::schema::TEXTS;
 
-use super::Treatment::Served;
+use super::Treatment::{Refused, RefusedUnless, Served, WarnedThat};
 use super::{Key, blocks, key};
 
 pub(super) static KEYS: &[Key] = &[
@@ -13,35 +13,25 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.forget_after", Duration, Served),
     key("failover.ignore", TEXTS, Served),
     key("failover.seeds", TEXTS, Served),
+    key("failover.trusted_hosts", TEXTS, Served),
     // Detection.
     key("failover.lag_max", Duration, Served),
-    key("failover.observers", Int, Served),
     key("failover.probe_interval", Duration, Served),
     key("failover.probe_timeout", Duration, Served),
     key("failover.stall_timeout", Duration, Served),
     // Recovery.
+    key("failover.asynchronous", TEXTS, Served),
     key("failover.block_period", Duration, Served),
     key("failover.delay", Duration, Served),
-    key("failover.detach_lost", Bool, Served),
     key("failover.drain_patience", Duration, Served),
-    key("failover.enforce_read_only", Bool, Served),
-    key("failover.enforce_semi_sync_count", Bool, Served),
-    key("failover.kill_blockers", Bool, Served),
-    key("failover.loss_max_time", Duration, Served),
     key("failover.loss_max_transactions", Int, Served),
     key("failover.never_promote", TEXTS, Served),
     key("failover.never_recover", TEXTS, Served),
-    key("failover.promote_only_co_primary", Bool, Served),
-    key("failover.promotion_lag_max", Duration, Served),
-    key("failover.promotion_loss_max", Int, Served),
     key("failover.reach", Text, Served),
     key("failover.rebuild_diverged", TEXTS, Served),
     key("failover.recover_intermediates", TEXTS, Served),
     key("failover.recover_primaries", TEXTS, Served),
-    key("failover.recover_read_only", Bool, Served),
-    key("failover.recover_semi_sync", Bool, Served),
     key("failover.registration_ttl", Duration, Served),
-    key("failover.rejoin", Bool, Served),
     key("failover.require_semi_sync", TEXTS, Served),
     key("failover.save_directory", Text, Served),
     key("failover.takeover_grace", Duration, Served),
@@ -59,10 +49,10 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.consul.tls_server_name", Text, Served),
     key("failover.consul.token", Text, Served),
     key("failover.key_prefix", Text, Served),
-    key("failover.reads_fall_back", Bool, Served),
     key("failover.routes", List(&Record(blocks::ROUTE)), Served),
     key("failover.service", Text, Served),
     // Database servers.
+    key("failover.database.accounts", List(&Record(blocks::DATABASE_ACCOUNTS)), Served),
     key("failover.database.action_timeout", Duration, Served),
     key("failover.database.ca_file", Text, Served),
     key("failover.database.cert_file", Text, Served),
@@ -118,4 +108,33 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.api.url_prefix", Text, Served),
     key("failover.api.users", List(&Record(blocks::API_USER)), Served),
     key("failover.api.verify_incoming", Bool, Served),
+    // What these chose is now decided.
+    key("failover.detach_lost", Bool, RefusedUnless("true", "replicas that can't follow a new primary are detached")),
+    key("failover.enforce_read_only", Bool, RefusedUnless("true", "list writable replicas in never_promote")),
+    key(
+        "failover.enforce_semi_sync_count",
+        Bool,
+        Refused("all fit replicas acknowledge; see semi_sync_priority_query"),
+    ),
+    key("failover.kill_blockers", Bool, RefusedUnless("true", "sessions that hold up a failover are killed")),
+    key("failover.loss_max_time", Duration, Refused("use asynchronous and loss_max_transactions")),
+    key("failover.observers", Int, WarnedThat("two servers probe a healthy database, and all probe one that fails")),
+    key("failover.promotion_lag_max", Duration, WarnedThat(NO_LOSS)),
+    key("failover.promotion_loss_max", Int, WarnedThat(NO_LOSS)),
+    key("failover.reads_fall_back", Bool, RefusedUnless("true", "the primary serves reads while no replica is fresh")),
+    key("failover.recover_read_only", Bool, RefusedUnless("true", "a primary that has restarted is made writable")),
+    key("failover.recover_semi_sync", Bool, RefusedUnless("true", "a primary that waits gets another replica")),
+    key("failover.rejoin", Bool, RefusedUnless("true", "to keep a former primary out, put it into maintenance")),
+];
+
+const NO_LOSS: &str = "a promotion that is known to lose more than loss_max_transactions needs force";
+
+/// What only orchestrator's file can set, so that it keeps its meaning. No configuration of our own has these.
+pub(crate) static OF_ORCHESTRATOR: &[Key] = &[
+    key("failover.orchestrator.detach_lost", Bool, Served),
+    key("failover.orchestrator.enforce_semi_sync_count", Bool, Served),
+    key("failover.orchestrator.promote_only_co_primary", Bool, Served),
+    key("failover.orchestrator.promotion_lag_max", Duration, Served),
+    key("failover.orchestrator.recover_read_only", Bool, Served),
+    key("failover.orchestrator.recover_semi_sync", Bool, Served),
 ];

@@ -10,6 +10,7 @@ const MARK: &str = "documentation -->\n";
 fn fate(setting: &Setting) -> String {
     match setting.fate {
         Fate::Same(key) | Fate::Time(key, _) => format!("served: `{key}`"),
+        Fate::Kept(_) => "served: as in orchestrator".to_owned(),
         Fate::Hooks(key) => format!("served: `{key}`, each line with `shell = true`"),
         Fate::Translated(how, _) => format!("served: {how}"),
         Fate::Widened(key, warning) => format!("served: `{key}`, with a warning: {warning}"),

@@ -8,7 +8,7 @@ use quorate_base::schema::Shape::{self, Bool, Int, Text};
 use quorate_base::schema::{TEXT_MAP, TEXTS};
 
 use self::Fate::{
-    Hooks, NoEffect, NoEffectUnless, Refused, RefusedIfOff, RefusedUnless, Same, Time, Translated, Widened,
+    Hooks, Kept, NoEffect, NoEffectUnless, Refused, RefusedIfOff, RefusedUnless, Same, Time, Translated, Widened,
 };
 use super::translate::{self, Translate};
 
@@ -25,6 +25,8 @@ pub(super) struct Setting {
 pub(super) enum Fate {
     /// It is the value of this key.
     Same(&'static str),
+    /// It keeps its meaning, as this key, which the block doesn't have.
+    Kept(&'static str),
     /// It is the duration of this key, in this unit.
     Time(&'static str, &'static str),
     /// Its lines are the hooks of this key, for a shell.
@@ -113,13 +115,13 @@ static DISCOVERY: &[Setting] = &[
 
 #[rustfmt::skip]
 static RECOVERY: &[Setting] = &[
-    key("RecoverMasterClusterFilters", TEXTS, Same("recover_primaries")),
+    key("RecoverMasterClusterFilters", TEXTS, Translated("`recover_primaries`, and `asynchronous` too", translate::recovered)),
     key("RecoverIntermediateMasterClusterFilters", TEXTS, Same("recover_intermediates")),
     key("RecoveryIgnoreHostnameFilters", TEXTS, Same("never_recover")),
     key("PromotionIgnoreHostnameFilters", TEXTS, Same("never_promote")),
-    key("RecoverNonWriteableMaster", Bool, Same("recover_read_only")),
-    key("RecoverLockedSemiSyncMaster", Bool, Same("recover_semi_sync")),
-    key("EnforceExactSemiSyncReplicas", Bool, Same("enforce_semi_sync_count")),
+    key("RecoverNonWriteableMaster", Bool, Kept("orchestrator.recover_read_only")),
+    key("RecoverLockedSemiSyncMaster", Bool, Kept("orchestrator.recover_semi_sync")),
+    key("EnforceExactSemiSyncReplicas", Bool, Kept("orchestrator.enforce_semi_sync_count")),
     key("RecoveryPeriodBlockSeconds", Int, Translated("`block_period`", translate::block_period)),
     key("RecoveryPeriodBlockMinutes", Int, Translated("`block_period`, if the seconds are missing or 0", translate::block_period)),
     key("PreventCrossDataCenterMasterFailover", Bool, Translated("if true, `reach` is `datacenter`", translate::reach)),
@@ -127,11 +129,11 @@ static RECOVERY: &[Setting] = &[
     key("ReasonableMaintenanceReplicationLagSeconds", Int, Time("takeover_lag_max", "s")),
     key("CandidateInstanceExpireMinutes", Int, Time("registration_ttl", "m")),
     key("InstancePoolExpiryMinutes", Int, RefusedUnless(60, "pools last as long as candidates: registration_ttl")),
-    key("DetachLostReplicasAfterMasterFailover", Bool, Translated("`detach_lost`", translate::detach_lost)),
-    key("DetachLostSlavesAfterMasterFailover", Bool, Translated("`detach_lost`", translate::detach_lost)),
+    key("DetachLostReplicasAfterMasterFailover", Bool, Translated("as in orchestrator", translate::detach_lost)),
+    key("DetachLostSlavesAfterMasterFailover", Bool, Translated("as in orchestrator", translate::detach_lost)),
     key("ApplyMySQLPromotionAfterMasterFailover", Bool, RefusedIfOff("a promoted replica is always made writable; do what must come first in a hook before the failover")),
-    key("FailMasterPromotionOnLagMinutes", Int, Time("promotion_lag_max", "m")),
-    key("CoMasterRecoveryMustPromoteOtherCoMaster", Bool, Same("promote_only_co_primary")),
+    key("FailMasterPromotionOnLagMinutes", Int, Translated("as in orchestrator", translate::promotion_lag)),
+    key("CoMasterRecoveryMustPromoteOtherCoMaster", Bool, Kept("orchestrator.promote_only_co_primary")),
     key("VerifyReplicationFilters", Bool, NoEffect("filters are always compared, before a promotion and before a move")),
     key("LowerReplicaVersionAllowed", Bool, NoEffectUnless(false, "a replica is never moved below a newer release")),
     key("DelayMasterPromotionIfSQLThreadNotUpToDate", Bool, NoEffectUnless(true, WAITS)),

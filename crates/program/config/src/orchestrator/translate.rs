@@ -131,9 +131,18 @@ pub(super) fn reach(_: &Value, values: &Values<'_>) -> Translation {
     one("reach", limits.into_iter().find(|(name, _)| values.is_on(name)).map_or("anywhere", |(_, reach)| reach))
 }
 
+/// orchestrator fails over without semi-synchronous replication, and never turns it on for a cluster.
+pub(super) fn recovered(value: &Value, _: &Values<'_>) -> Translation {
+    Ok(vec![("recover_primaries", value.clone()), ("asynchronous", value.clone())])
+}
+
+pub(super) fn promotion_lag(minutes: &Value, _: &Values<'_>) -> Translation {
+    one("orchestrator.promotion_lag_max", format!("{minutes}m"))
+}
+
 pub(super) fn detach_lost(_: &Value, values: &Values<'_>) -> Translation {
     let names = ["DetachLostReplicasAfterMasterFailover", "DetachLostSlavesAfterMasterFailover"];
-    one("detach_lost", names.into_iter().any(|name| values.is_on(name)))
+    one("orchestrator.detach_lost", names.into_iter().any(|name| values.is_on(name)))
 }
 
 /// orchestrator runs lines with bash unless the file names a shell, and doesn't wait for one that ends with `&`.

@@ -4,6 +4,7 @@ mod access;
 mod backups;
 mod certificates;
 mod clocks;
+mod databases;
 mod disks;
 mod encryption;
 mod fleet;
@@ -26,11 +27,12 @@ use crate::finding::Finding;
 
 pub use self::quorum::{without_cluster, without_servers};
 
-const RULES: [fn(&Evidence) -> Vec<Finding>; 17] = [
+const RULES: [fn(&Evidence) -> Vec<Finding>; 18] = [
     access::findings,
     backups::findings,
     certificates::findings,
     clocks::findings,
+    databases::findings,
     disks::findings,
     encryption::findings,
     fleet::findings,
@@ -56,7 +58,7 @@ const WITH_CONSUL: &str = "These servers run Consul. Start those that are down, 
     one, or to recover from a lost majority, follow Consul's manual.";
 
 /// What an election, a restart or a busy machine can cause for a moment.
-const MOMENTARY: [Code; 14] = [
+const MOMENTARY: [Code; 15] = [
     Code::NoServer,
     Code::NoLeader,
     Code::NoFailureTolerance,
@@ -70,6 +72,7 @@ const MOMENTARY: [Code; 14] = [
     Code::XdsFailing,
     Code::CertificateNotLoaded,
     Code::ReplicationFailing,
+    Code::NoDatabaseFailover,
     Code::NotExamined,
 ];
 

@@ -90,6 +90,7 @@ impl Doctor {
             backup_age: self.last_backup.age(backup_ms, self.local.host.wall.now_ms()),
             strangers,
             replication_problem: self.datacenters.replication().iter().find_map(replication_problem),
+            unready_databases: self.leader.controller().map(|it| it.unready_databases()).unwrap_or_default(),
         }
     }
 

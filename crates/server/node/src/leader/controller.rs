@@ -23,6 +23,11 @@ pub trait Controller: Send + Sync + 'static {
     /// Answers a message. This is called only while this server leads. The future runs on the thread of consensus, so
     /// it must not compute for long. It is dropped if the sender gives up, and after five seconds.
     fn answer(self: Arc<Self>, message: Bytes) -> BoxFuture<'static, Bytes>;
+
+    /// A sentence for each database cluster that would not fail over. Only the leader knows any.
+    fn unready_databases(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// What answers operators' requests about databases, on any server. The node doesn't look into them either.
@@ -56,7 +61,7 @@ impl LeaderState {
         *self.controller.lock().or_abort() = Some(controller);
     }
 
-    fn controller(&self) -> Option<Arc<dyn Controller>> {
+    pub(crate) fn controller(&self) -> Option<Arc<dyn Controller>> {
         self.controller.lock().or_abort().as_ref()?.upgrade()
     }
 

@@ -55,6 +55,7 @@ fn flags(options: &Options) -> Flags {
 
 fn login_options(options: &Options, flags: Flags) -> LoginOptions<'_> {
     LoginOptions {
+        withholds_password: false,
         user: &options.user,
         password: &options.password,
         database: options.database.as_deref(),
@@ -77,6 +78,6 @@ fn failed(error: LoginError) -> SqlError {
         LoginError::Cleartext => {
             SqlError::permanent("the server asks for the plain password; set enable_cleartext_plugin=true")
         }
-        LoginError::UnknownMethod(_) | LoginError::UnusableKey => SqlError::permanent(error),
+        LoginError::UnknownMethod(_) | LoginError::UnusableKey | LoginError::Withheld => SqlError::permanent(error),
     }
 }

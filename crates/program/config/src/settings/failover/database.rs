@@ -4,12 +4,16 @@ use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
 use quorate_base::text_file;
-use quorate_mysql::{Account, ClientCertificate, LabelSources, Naming, ReplicaSearch, Settings, Tls, TlsMode};
+use quorate_mysql::{
+    Account, ClientCertificate, LabelSources, Naming, OtherAccounts, ReplicaSearch, Settings, Tls, TlsMode,
+};
 use regex::Regex;
+use serde_json::Value;
 
 use super::super::resolver::hours;
 use super::Block;
 
+const ACCOUNTS: &str = "database.accounts";
 const TLS_MODES: &[(&str, TlsMode)] = &[
     ("off", TlsMode::Off),
     ("preferred", TlsMode::Preferred),
@@ -27,9 +31,14 @@ impl Block<'_, '_> {
         let action_ms = default.action_timeout.as_millis() as u64;
         let action_ms = self.milliseconds("database.action_timeout", action_ms, GoDuration::SECOND..=hours(1));
         const HEARTBEAT: &str = "database.heartbeat_table";
+        let account = self.own_account();
+        let replication_account = self.account("database.replication_user", "database.replication_password");
+        let others =
+            self.blocks(ACCOUNTS).filter_map(|it| self.other_accounts(it, &account, replication_account.as_ref()));
         Settings {
-            account: self.own_account(),
-            replication_account: self.account("database.replication_user", "database.replication_password"),
+            other_accounts: others.collect(),
+            account,
+            replication_account,
             tls: self.database_tls(),
             probe_timeout: Duration::from_millis(probe_timeout_ms),
             action_timeout: Duration::from_millis(action_ms),
@@ -73,6 +82,26 @@ impl Block<'_, '_> {
             self.report(password_key, format_args!("it needs {user_key}"));
         }
         Some(Account { user: user?.to_owned(), password: self.secret(password_key, password.unwrap_or_default()) })
+    }
+
+    /// What a block leaves out is as for all other servers.
+    fn other_accounts(self, block: &Value, own: &Account, replication: Option<&Account>) -> Option<OtherAccounts> {
+        let text = |field: &str| block[field].as_str().filter(|text| !text.is_empty());
+        let account = |user, password, usual: Option<&Account>| {
+            let user = text(user).or(usual.map(|it| &*it.user))?.to_owned();
+            let password = text(password).map(|it| self.secret(ACCOUNTS, it)).or(usual.map(|it| it.password.clone()));
+            Some(Account { user, password: password.unwrap_or_default() })
+        };
+        let Some(pattern) = text("pattern") else {
+            self.report(ACCOUNTS, "each needs a pattern for the host:port of its servers");
+            return None;
+        };
+        let replication_account = account("replication_user", "replication_password", replication);
+        if replication_account.is_none() && text("replication_password").is_some() {
+            self.report(ACCOUNTS, format_args!("{pattern:?}: its replication_password needs a replication_user"));
+        }
+        let pattern = self.parsed(ACCOUNTS, pattern, Regex::new)?;
+        Some(OtherAccounts { pattern, account: account("user", "password", Some(own))?, replication_account })
     }
 
     fn database_tls(self) -> Tls {

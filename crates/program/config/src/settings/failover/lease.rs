@@ -12,8 +12,8 @@ use super::block::Block;
 /// It outlasts an election of Quorate's leader with the default timing.
 const TTL: GoDuration = seconds(10);
 /// What a client agent reads of the block, besides `lease`: how to reach its database.
-const CLIENT_KEYS: [&str; 8] =
-    ["user", "password", "credentials_file", "tls", "ca_file", "cert_file", "key_file", "action_timeout"];
+const CLIENT_KEYS: [&str; 9] =
+    ["accounts", "user", "password", "credentials_file", "tls", "ca_file", "cert_file", "key_file", "action_timeout"];
 
 /// A lease, and the way to its database. `Debug` shows no password.
 #[derive(Clone, Debug)]

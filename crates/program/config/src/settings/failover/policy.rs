@@ -1,18 +1,17 @@
 //! When a database server counts as failed, and what is done then.
 
 use quorate_base::duration::GoDuration;
-use quorate_topology::{ClusterFilter, Loss, Policy, Reach};
+use quorate_topology::{ClusterFilter, Policy, Reach};
 use regex::Regex;
 
 use super::super::resolver::hours;
 use super::Block;
+use super::block::path;
 
 /// Anything shorter would keep the database servers busy, or take every hiccup for a failure.
 const PROBE_TIME_MIN: GoDuration = GoDuration(GoDuration::SECOND.0 / 20);
 /// The longest that anything is remembered: ten years.
 const MEMORY_MAX: GoDuration = hours(24 * 3_650);
-/// More than any cluster has servers.
-const OBSERVERS_MAX: i64 = 64;
 
 impl Block<'_, '_> {
     pub(super) fn policy(self) -> Policy {
@@ -20,10 +19,14 @@ impl Block<'_, '_> {
         let timing = |key, default| self.milliseconds(key, default, PROBE_TIME_MIN..=hours(1));
         let span = |key, default| self.milliseconds(key, default, GoDuration(0)..=MEMORY_MAX);
         let seconds = |key, default: u64| span(key, default * 1_000).div_ceil(1_000);
+        let recover_primaries = self.each("recover_primaries", ClusterFilter::parse);
+        let recover_intermediates = match self.has("recover_intermediates") || self.has("orchestrator_config") {
+            true => self.each("recover_intermediates", ClusterFilter::parse),
+            false => recover_primaries.clone(),
+        };
         Policy {
             probe_interval_ms: timing("probe_interval", default.probe_interval_ms),
             probe_timeout_ms: timing("probe_timeout", default.probe_timeout_ms),
-            observers: self.number("observers", default.observers as i64, 2..=OBSERVERS_MAX) as usize,
             stall_ms: timing("stall_timeout", default.stall_ms),
             lag_max_s: seconds("lag_max", default.lag_max_s),
             forget_after_ms: self.milliseconds(
@@ -34,32 +37,29 @@ impl Block<'_, '_> {
             ignored: self.each("ignore", Regex::new),
             never_recovered: self.each("never_recover", Regex::new),
             never_promoted: self.each("never_promote", Regex::new),
+            trusted: self.each("trusted_hosts", Regex::new),
             aliases: self.aliases(),
-            recover_primaries: self.each("recover_primaries", ClusterFilter::parse),
-            recover_intermediates: self.each("recover_intermediates", ClusterFilter::parse),
+            recover_primaries,
+            recover_intermediates,
+            asynchronous: self.each("asynchronous", ClusterFilter::parse),
             require_semi_sync: self.each("require_semi_sync", ClusterFilter::parse),
             rebuild_diverged: self.each("rebuild_diverged", ClusterFilter::parse),
             delay_ms: span("delay", default.delay_ms),
-            reads_fall_back: self.flag("reads_fall_back", default.reads_fall_back),
-            recovers_read_only: self.flag("recover_read_only", default.recovers_read_only),
-            enforces_read_only: self.flag("enforce_read_only", default.enforces_read_only),
+            recovers_read_only: self.0.flag(&path("orchestrator.recover_read_only")),
             writes_everywhere: self.text("database.heartbeat_table").is_some(),
-            recovers_semi_sync: self.flag("recover_semi_sync", default.recovers_semi_sync),
-            enforces_semi_sync_count: self.flag("enforce_semi_sync_count", default.enforces_semi_sync_count),
+            recovers_semi_sync: self.0.flag(&path("orchestrator.recover_semi_sync")),
+            enforces_semi_sync_count: self
+                .flag("orchestrator.enforce_semi_sync_count", default.enforces_semi_sync_count),
             block_ms: span("block_period", default.block_ms),
             loss_max: self.loss_max(),
-            promotion_loss_max: self
-                .has("promotion_loss_max")
-                .then(|| self.number("promotion_loss_max", 0, 0..=i64::MAX) as u64),
-            promotion_lag_max_s: Some(seconds("promotion_lag_max", 0)).filter(|seconds| *seconds > 0),
-            promotes_only_co_primary: self.flag("promote_only_co_primary", default.promotes_only_co_primary),
+            promotion_lag_max_s: Some(seconds("orchestrator.promotion_lag_max", 0)).filter(|seconds| *seconds > 0),
+            promotes_only_co_primary: self
+                .flag("orchestrator.promote_only_co_primary", default.promotes_only_co_primary),
             reach: self.choice("reach", REACHES).unwrap_or(default.reach),
             drain_patience_ms: timing("drain_patience", default.drain_patience_ms),
-            kills_blockers: self.flag("kill_blockers", default.kills_blockers),
             grace_ms: self.milliseconds("takeover_grace", default.grace_ms, GoDuration(0)..=hours(1)),
             takeover_lag_max_s: seconds("takeover_lag_max", default.takeover_lag_max_s),
-            rejoins: self.flag("rejoin", default.rejoins),
-            detaches_lost: self.flag("detach_lost", default.detaches_lost),
+            detaches_lost: self.flag("orchestrator.detach_lost", default.detaches_lost),
             registration_ttl_ms: span("registration_ttl", default.registration_ttl_ms),
         }
     }
@@ -77,19 +77,13 @@ impl Block<'_, '_> {
         self.blocks("aliases").filter_map(alias).collect()
     }
 
-    fn loss_max(self) -> Loss {
-        let transactions = self.number("loss_max_transactions", 0, 0..=i64::MAX) as u64;
-        // Rounded down, so that no more is lost than was allowed.
-        let seconds = self.milliseconds("loss_max_time", 0, GoDuration(0)..=MEMORY_MAX) / 1_000;
-        match (transactions, seconds) {
-            (0, 0) => Loss::Nothing,
-            (transactions, 0) => Loss::Transactions(transactions),
-            (0, seconds) => Loss::Seconds(seconds),
-            _ => {
-                self.report("loss_max_time", "set either this or loss_max_transactions");
-                Loss::Nothing
-            }
+    fn loss_max(self) -> u64 {
+        const KEY: &str = "loss_max_transactions";
+        let count = self.number(KEY, 0, 0..=i64::MAX) as u64;
+        if count > 0 && !self.has("asynchronous") {
+            self.report(KEY, "only an asynchronous cluster may lose transactions; list yours in asynchronous");
         }
+        count
     }
 }
 

@@ -105,6 +105,7 @@ fn report(condition: Condition, tokenless: Tokenless) -> DoctorReply {
         backup_age: Some(Duration::from_micros(6)),
         strangers: [Conflict::DifferentCluster, Conflict::SameId("10.0.0.1:8300".into())].map(stranger).into(),
         replication_problem: Some("lag".into()),
+        unready_databases: Vec::new(),
     };
     let certificates = [Urgency::Soon, Urgency::Imminent, Urgency::Expired].map(certificate).into();
     DoctorReply::Report(

@@ -1,0 +1,73 @@
+//! Which accounts are used on which server, and which servers may be sent a password. Both change while we run.
+
+use std::collections::HashSet;
+use std::sync::{Arc, Mutex};
+
+use quorate_base::panics::OrAbort as _;
+use quorate_topology::InstanceKey;
+use regex::Regex;
+
+use crate::{Settings, TlsMode};
+
+pub(crate) struct Credentials {
+    variants: Mutex<Variants>,
+    /// A name stays here until it is trusted. If it left when its probes end, an action under way could be tricked.
+    untrusted: Mutex<HashSet<InstanceKey>>,
+    /// Whether each server proves its name with a certificate.
+    are_servers_verified: bool,
+}
+
+/// The settings, once for each pair of accounts.
+struct Variants {
+    usual: Arc<Settings>,
+    others: Vec<(Regex, Arc<Settings>)>,
+}
+
+impl Variants {
+    fn of(settings: Settings) -> Self {
+        let others = settings.other_accounts.iter().map(|it| {
+            let account = it.account.clone();
+            let replication_account = it.replication_account.clone();
+            let variant = Settings { account, replication_account, other_accounts: Vec::new(), ..settings.clone() };
+            (it.pattern.clone(), Arc::new(variant))
+        });
+        Self { others: others.collect(), usual: Arc::new(settings) }
+    }
+}
+
+impl Credentials {
+    pub(crate) fn new(settings: &Settings) -> Self {
+        Self {
+            variants: Variants::of(settings.clone()).into(),
+            untrusted: Mutex::default(),
+            are_servers_verified: settings.tls.mode == TlsMode::Verified,
+        }
+    }
+
+    /// The settings with this server's accounts.
+    pub(crate) fn settings_for(&self, key: &InstanceKey) -> Arc<Settings> {
+        let variants = self.variants.lock().or_abort();
+        let other = variants.others.iter().find(|(pattern, _)| pattern.is_match(&key.to_string()));
+        other.map_or(&variants.usual, |(_, settings)| settings).clone()
+    }
+
+    pub(crate) fn set_accounts(&self, fresh: &Settings) {
+        let mut variants = self.variants.lock().or_abort();
+        let mut settings = Settings::clone(&variants.usual);
+        settings.adopt_accounts(fresh);
+        *variants = Variants::of(settings);
+    }
+
+    pub(crate) fn is_trusted(&self, key: &InstanceKey) -> bool {
+        self.are_servers_verified || !self.untrusted.lock().or_abort().contains(key)
+    }
+
+    pub(crate) fn set_untrusted(&self, key: &InstanceKey, is_untrusted: bool) {
+        let mut untrusted = self.untrusted.lock().or_abort();
+        if !is_untrusted {
+            untrusted.remove(key);
+        } else if !untrusted.contains(key) {
+            untrusted.insert(key.clone());
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! Notes how the commits of each primary wait for replicas, and moves its [`Protection`] along.
+
+use super::discovery::Sightings;
+use super::{Cluster, ClusterId, Registry};
+use crate::{Instance, InstanceKey, Policy, Protection, Sighting};
+
+impl Cluster {
+    /// Whether the policy makes it semi-synchronous.
+    pub(crate) fn is_meant_to_wait(&self, policy: &Policy) -> bool {
+        self.is_selected(&policy.require_semi_sync)
+            || (self.is_selected(&policy.recover_primaries) && !self.is_selected(&policy.asynchronous))
+    }
+
+    /// Whether its primary's commits must wait from the moment that it is made writable.
+    pub fn must_wait(&self) -> bool {
+        self.requires_semi_sync || self.protection.is_on()
+    }
+
+    /// Whether its primary commits alone when no replica can acknowledge.
+    pub(crate) fn may_go_alone(&self) -> bool {
+        self.is_synchronous && !self.requires_semi_sync
+    }
+}
+
+impl Registry {
+    pub(super) fn note_durability(&mut self, id: ClusterId, sightings: &Sightings, policy: &Policy) {
+        let Some(key) = self.cluster(id).map(|cluster| cluster.primary.clone()) else { return };
+        let is_grouped = self.server(&key).is_some_and(|server| server.group_kind.is_some());
+        self.edit_cluster(id, |cluster| {
+            cluster.requires_semi_sync = cluster.is_selected(&policy.require_semi_sync);
+            cluster.is_synchronous = cluster.is_meant_to_wait(policy) && !is_grouped;
+        });
+        let Some((sighting, primary)) = sightings.get(&key).and_then(|it| Some((it, it.current()?))) else { return };
+        let Some(cluster) = self.cluster(id) else { return };
+        let protection = self.next_protection(cluster, sighting, primary, sightings, policy);
+        let is_released = cluster.protection == Protection::Ending;
+        let sync = &primary.semi_sync;
+        self.edit_cluster(id, |cluster| {
+            cluster.protection = protection;
+            cluster.has_met_requirement =
+                cluster.requires_semi_sync && (cluster.has_met_requirement || sync.is_required());
+            if !primary.is_read_only {
+                cluster.durable_wait_count = (sync.is_source_active && sync.waits_long()).then_some(sync.wait_count);
+            }
+            // A restart undoes what was set by hand. That matters if we make the primary writable again.
+            let is_to_restore = cluster.awaits_semi_sync || cluster.is_due_to_reopen(primary, policy);
+            cluster.was_semi_sync = sync.is_source_enabled
+                || (cluster.was_semi_sync && !is_released && (primary.is_read_only || cluster.awaits_semi_sync));
+            cluster.awaits_semi_sync =
+                !sync.is_source_enabled && !cluster.is_synchronous && cluster.was_semi_sync && is_to_restore;
+        });
+    }
+
+    fn next_protection(
+        &self,
+        cluster: &Cluster,
+        sighting: &Sighting,
+        primary: &Instance,
+        sightings: &Sightings,
+        policy: &Policy,
+    ) -> Protection {
+        let end = primary.binlog.as_ref().map(|binlog| binlog.position.clone()).unwrap_or_default();
+        let acknowledgers = || self.acknowledgers_of(&cluster.primary, sightings);
+        match &cluster.protection {
+            Protection::Ending if primary.semi_sync.is_source_enabled => Protection::Ending,
+            Protection::Ending => Protection::Off,
+            Protection::Off if !cluster.is_synchronous => Protection::Off,
+            // Nobody would end the waiting any more.
+            _ if !cluster.is_synchronous => Protection::Ending,
+            _ if cluster.may_go_alone() && is_abandoned(sighting, primary, acknowledgers(), policy) => {
+                Protection::Ending
+            }
+            Protection::Off => Protection::begun_on(primary),
+            _ if primary.may_have_committed_alone() => Protection::Off,
+            Protection::Full => Protection::Full,
+            // It has reset its binary log, so no replica will ever get that.
+            Protection::Begun(backlog) if !end.file.is_empty() && !backlog.is_within(&primary.executed, &end) => {
+                Protection::Off
+            }
+            begun @ Protection::Begun(backlog) => {
+                let has_backlog = |replica: &Instance| {
+                    replica.channel().is_some_and(|it| backlog.is_within(&replica.received(), &it.received_position))
+                };
+                let is_full = acknowledgers().filter_map(Sighting::current).any(has_backlog);
+                if is_full { Protection::Full } else { begun.clone() }
+            }
+        }
+    }
+
+    /// The replicas of a primary that answer, and acknowledge what they receive.
+    fn acknowledgers_of<'a>(
+        &'a self,
+        primary: &'a InstanceKey,
+        sightings: &'a Sightings,
+    ) -> impl Iterator<Item = &'a Sighting> {
+        let replicas = self.servers().filter(move |(_, server)| server.source.as_ref() == Some(primary));
+        let sightings = replicas.filter_map(|(key, _)| sightings.get(key));
+        sightings.filter(|it| it.current().is_some_and(|it| it.semi_sync.is_replica_active))
+    }
+}
+
+/// Whether a primary's commits wait for replicas that are gone. That takes two answers, so that a primary that shuts down
+/// can still be replaced.
+fn is_abandoned<'a>(
+    sighting: &Sighting,
+    primary: &Instance,
+    acknowledgers: impl Iterator<Item = &'a Sighting>,
+    policy: &Policy,
+) -> bool {
+    let Some(since_ms) = sighting.unacknowledged_since_ms.filter(|_| !primary.is_read_only) else { return false };
+    let waited_ms = sighting.seen_ms.saturating_sub(since_ms);
+    if primary.semi_sync.clients < primary.semi_sync.wait_count {
+        return waited_ms >= policy.probe_interval_ms;
+    }
+    // A large transaction takes its time.
+    let moved_ms = acknowledgers.flat_map(|it| it.streams.iter()).filter_map(|stream| stream.moved_ms).max();
+    let still_ms = sighting.seen_ms.saturating_sub(since_ms.max(moved_ms.unwrap_or(0)));
+    still_ms >= policy.probe_timeout_ms || waited_ms >= policy.stall_ms
+}

@@ -1,0 +1,139 @@
+"""A server is published or promoted only if it has the primary's data, and what prevents a failover is said beforehand."""
+
+import contextlib
+import json
+import time
+
+import pymysql
+from commands import Operator
+from databases import IS_MARIADB, IS_MYSQL_8, LAX, Database, wait
+from pitfalls import errant
+from rebuilds import begin
+from reports import die_in_a_transaction, stop_writing
+from stage import ALIAS, Stage, scenario
+
+
+def check_says(stage: Stage, text: str) -> None:
+    wait(lambda: text in Operator(stage).attempt("check").stdout, f"check says: {text}")
+
+
+def is_out(stage: Stage, server: Database) -> None:
+    """It is not published, and a takeover is refused."""
+    wait(lambda: server.port not in stage.dig("replica"), f"{server} is not published")
+    Operator(stage).refuses(f"graceful-master-takeover-auto -alias {ALIAS} -d {server}", "")
+
+
+@scenario("--read-only", applies=IS_MYSQL_8)
+def clone_meets_myisam(stage: Stage, primary: Database, replica: Database, _: Database) -> None:
+    """It is refused before the replica is stopped."""
+    begin(stage)
+    primary.run("CREATE TABLE test.old (id INT) ENGINE = MyISAM", "INSERT INTO test.old VALUES (1)")
+    wait(lambda: all(it.read("SHOW TABLES FROM test LIKE 'old'") for it in stage.databases), "the table arrives")
+    Operator(stage).refuses(f"rebuild -i {replica}", "test.old")
+    stage.count(primary)
+
+
+@scenario()
+def rebuilt_server_lacks_rows(stage: Stage, primary: Database, replica: Database, other: Database) -> None:
+    """The hook leaves it with the donor's GTIDs, but with an empty table."""
+    primary.run("CREATE TABLE test.kept (id INT PRIMARY KEY)", "INSERT INTO test.kept VALUES (1)")
+    stage.begin(hooks={"rebuild": [{"args": ["true"]}]})
+    stop_writing(stage, primary)
+    replica.run("SET sql_log_bin = 0", "DELETE FROM test.kept")
+    Operator(stage).refuses(f"rebuild -i {replica}", "test.kept")
+    is_out(stage, replica)
+    assert stage.kill(primary) is other
+
+
+@scenario("--read-only", *LAX)
+def errant_transactions_are_hidden(stage: Stage, primary: Database, replica: Database, _: Database) -> None:
+    primary.run("SET GLOBAL read_only = 0")
+    stage.begin()
+    replica.run(*["SET gtid_domain_id = 9"] * IS_MARIADB, "INSERT INTO test.t (id) VALUES (-1)")
+    wait(lambda: errant(stage, replica), "it is found errant")
+    assert "gtid-errant-reset-master" not in Operator(stage).attempt("check").stdout
+    Operator(stage)(f"gtid-errant-reset-master -i {replica}")
+    wait(lambda: not errant(stage, replica) and replica.follows(primary), "its GTIDs look right")
+    is_out(stage, replica)
+    check_says(stage, f"rebuild -i {replica}")
+
+
+@scenario()
+def server_id_of_the_primary(stage: Stage, primary: Database, middle: Database, last: Database) -> None:
+    """The second-level replica shows no error, and applies nothing."""
+    last.follow(middle)
+    stage.begin()
+    last.run("STOP SLAVE", f"SET GLOBAL server_id = {primary.port}", "START SLAVE")
+    check_says(stage, "server_id")
+    is_out(stage, last)
+
+
+@scenario()
+def privileges_are_flushed_everywhere(stage: Stage, old: Database, *replicas: Database) -> None:
+    stage.begin()
+    for database in stage.databases:
+        database.run("FLUSH PRIVILEGES", "ANALYZE TABLE test.t")
+    Operator(stage).leaves(dict.fromkeys(replicas, old))
+    wait(lambda: stage.dig("replica") == {it.port for it in replicas}, "both are published")
+    check_says(stage, "would be promoted")
+    new = stage.kill(old)
+    old.restart("--read-only")
+    stage.count(new, apart=(old,))
+
+
+@scenario(applies=IS_MYSQL_8)
+def applier_with_privilege_checks(stage: Stage, old: Database, *replicas: Database) -> None:
+    """The primary dies while it sends a large transaction."""
+    old.run("CREATE USER applier", "GRANT ALL ON *.* TO applier", "CREATE DATABASE granted")
+    for replica in replicas:
+        wait(lambda it=replica: it.read("SHOW DATABASES LIKE 'granted'"), "the account arrives")
+        replica.follow(old, "PRIVILEGE_CHECKS_USER = applier")
+    die_in_a_transaction(stage, old, *replicas)
+
+
+@scenario()
+def replication_password_is_checked(stage: Stage, *_: Database) -> None:
+    stage.begin(database={"replication_password": "wrong"})
+    check_says(stage, "correct replication_password")
+    reload_with(stage, replication_password="x" * 97)
+    check_says(stage, "choose a shorter one")
+
+
+def reload_with(stage: Stage, **database) -> None:
+    file = stage.directory / "config/more.json"
+    settings = json.loads(file.read_text())
+    settings["failover"]["database"] = database
+    file.write_text(json.dumps(settings))
+    for node in stage.nodes:
+        status, answer = node.request("PUT", "/v1/agent/reload")
+        assert status == 200, answer
+
+
+@scenario()
+def password_changes(stage: Stage, old: Database, *replicas: Database) -> None:
+    """The replicas keep their readers until the new one is loaded."""
+    stage.begin()
+    wait(lambda: stage.dig("replica") == {it.port for it in replicas}, "both are published")
+    old.run("ALTER USER quorate IDENTIFIED BY 'changed'")
+    Operator(stage).leaves(dict.fromkeys(replicas, old))
+    for database in stage.databases:
+        for session in database.run("SHOW PROCESSLIST"):
+            if session["User"] == "quorate":
+                with contextlib.suppress(pymysql.Error):
+                    database.run(f"KILL {session['Id']}")
+    wait(lambda: stage.known() == 0, "the probes fail")
+    wait(lambda: stage.metric("clusters_without_failover") == 1, "the metric is 1")
+    stage.writers.first_row(time.monotonic() + 3)
+    assert stage.dig("replica") == {it.port for it in replicas}
+    reload_with(stage, accounts=[{"pattern": "^db", "password": "changed"}])
+    wait(lambda: stage.known() == 3 and stage.metric("clusters_without_failover") == 0, "the probes succeed")
+    stage.count(stage.kill(old))
+
+
+@scenario()
+def name_is_loopback_on_its_own_host(stage: Stage, primary: Database, *_: Database) -> None:
+    """As with Debian's /etc/hosts."""
+    with (stage.directory / "hosts").open("a") as names:
+        names.write(f"127.0.1.1 {primary.name}\n")
+    stage.begin()
+    wait(lambda: stage.published("/ipv4") == primary.address, "the key has the real address")
