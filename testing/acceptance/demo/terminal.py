@@ -21,11 +21,11 @@ SILENCE_SECONDS_MAX = 90
 class Demo:
     """Starts immediately. Its temporary directory is also its home and its working directory."""
 
-    def __init__(self, *flags: str, **environment: str):
+    def __init__(self, *flags: str, databases: bool = False, **environment: str):
         self._temporary = tempfile.TemporaryDirectory(prefix="demo with space-")
         self.directory = self._temporary.name
         self.process = subprocess.Popen(
-            [*DIE_WITH_PARENT, os.path.abspath(QUORATE_BIN), "demo", *flags],
+            [*DIE_WITH_PARENT, os.path.abspath(QUORATE_BIN), "demo", *["-databases=false"] * (not databases), *flags],
             env=os.environ | {"TMPDIR": self.directory, "HOME": self.directory} | environment,
             cwd=self.directory,
             stdin=subprocess.PIPE,

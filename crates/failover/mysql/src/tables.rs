@@ -1,15 +1,18 @@
 //! The tables of applications, and how many rows they have. A rebuild compares those of the copy with the donor's.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use quorate_topology::{ActionError, InstanceKey, Table};
 use tokio::time::timeout;
 
 use crate::Settings;
-use crate::actions::COPY_TIMEOUT;
 use crate::connection::{Connection, Connector};
 use crate::dialect::{identifier, literal};
 use crate::failure::Failure;
+
+/// How long counting the rows of all tables may take.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
 
 /// A table that can't be opened has no engine. The other engines here keep no rows on the server's disk.
 const STORED: &str = "TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') \
@@ -52,7 +55,7 @@ pub(crate) async fn count_rows(
         connection.close().await;
         Ok::<_, Failure>(counts)
     };
-    let counted = timeout(COPY_TIMEOUT, counting).await.unwrap_or_else(|_| Err("counting takes too long".into()));
+    let counted = timeout(COUNT_TIMEOUT, counting).await.unwrap_or_else(|_| Err("counting takes too long".into()));
     counted.map_err(|failure| ActionError(failure.message))
 }
 

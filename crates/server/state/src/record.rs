@@ -116,7 +116,7 @@ pub const FORMAT_FIRST: Format = 1;
 pub const FORMAT_BASELINE: Format = 17;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 22;
+pub const FORMAT_NEWEST: Format = 23;
 
 /// The first format in which every refusal travels with its kind. It adds nothing that is stored.
 pub const FORMAT_OF_REFUSAL_KINDS: Format = 21;

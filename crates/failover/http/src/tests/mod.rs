@@ -66,6 +66,7 @@ impl World {
             picture: Picture::new(Arc::default(), Default::default(), START_MS),
             policy: Policy {
                 recover_primaries: vec![ClusterFilter::parse("alias=shop").unwrap()],
+                asynchronous: vec![ClusterFilter::parse("*").unwrap()],
                 ..Policy::default()
             },
         };

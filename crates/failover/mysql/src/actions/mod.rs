@@ -26,7 +26,7 @@ use crate::{Answers, Settings};
 /// How often an action looks whether what it waits for has happened.
 const POLL: Duration = Duration::from_millis(20);
 /// How long an action may take that copies all of a server's data or binary logs.
-pub(crate) const COPY_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3_600);
+const COPY_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3_600);
 /// The most lines for the audit from one action.
 const NOTES_MAX: usize = 100;
 

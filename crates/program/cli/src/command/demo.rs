@@ -2,11 +2,14 @@
 //!
 //! `layout` says which processes there are, `config` how they are set up, and `processes` runs them. `facts` says what
 //! must become true when some of them die or return, and `probes` finds out when it has, as any client would.
+//! `mariadb` sets up database servers, and `databases` shows their failover.
 
 mod config;
+mod databases;
 mod dns;
 mod facts;
 mod layout;
+mod mariadb;
 mod mishap;
 mod ports;
 mod probes;
@@ -20,7 +23,8 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep};
 
 use self::facts::Fact;
-use self::layout::{ALL, Set};
+use self::layout::{ALL, DATABASES, Set};
+use self::mariadb::MariaDb;
 use self::ports::Ports;
 use self::probes::{POLL_PAUSE, Probes};
 use self::processes::Processes;
@@ -36,11 +40,18 @@ pub(super) async fn demo(flags: DemoFlags) -> Result<(), Failure> {
     if let Some(name) = &flags.instance {
         return service::serve(name, flags.http_port.unwrap_or(0)).await.map_err(Failure::of("Error serving"));
     }
+    let mariadb = MariaDb::find().filter(|_| flags.databases != Some(false));
+    if let Some((name, mariadb)) = flags.database.as_ref().zip(mariadb.as_ref()) {
+        return Err(Failure::new(format!("Error starting {name}: {:#}", mariadb.become_server(name))));
+    }
+    if mariadb.is_none() && (flags.databases == Some(true) || flags.database.is_some()) {
+        return Err(Failure::new(format!("{FAILED}: MariaDB's server and client are not installed")));
+    }
     // Signals are caught before there is anything to clean up.
     let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup(), SignalKind::quit()];
     let mut signals = kinds.into_iter().map(signal).collect::<Result<Vec<_>, _>>().map_err(Failure::of(FAILED))?;
     let ports = Ports::reserve(flags.http_port).map_err(Failure::of(FAILED))?;
-    let mut processes = Processes::new(&ports).map_err(Failure::of(FAILED))?;
+    let mut processes = Processes::new(&ports, mariadb).map_err(Failure::of(FAILED))?;
     tokio::select! {
         _ = select_all(signals.iter_mut().map(|signal| Box::pin(signal.recv()))) => {}
         outcome = run(&ports, &mut processes) => outcome?,
@@ -60,12 +71,16 @@ async fn run(ports: &Ports, processes: &mut Processes<'_>) -> Result<(), Failure
 
 /// Returns when everything works, or as soon as a process has ended.
 async fn start(processes: &mut Processes<'_>, probes: &Probes<'_>) -> anyhow::Result<()> {
-    ALL.into_iter().try_for_each(|process| processes.start(process))?;
+    processes.all().into_iter().try_for_each(|process| processes.start(process))?;
+    let has_databases = processes.mariadb().is_some();
     let ready = async {
         probes.until_formed().await?;
         seed::write(probes).await?;
         for fact in Fact::all(&Set::from(ALL)) {
             probes.until(fact).await?;
+        }
+        if has_databases {
+            databases::until_protected(probes, DATABASES.len()).await?;
         }
         Ok(())
     };

@@ -36,7 +36,7 @@ wire_struct!(ServerReport {
     backup_age,
     strangers,
     replication_problem
-} hint unready_databases since 22);
+} hint unready_databases since 23);
 wire_struct!(Stranger { name, address, conflict });
 wire_enum!(Conflict { 1 = DifferentCluster, 2 = SameId(member), 3 = Refused since 22 });
 wire_enum!(Condition {

@@ -16,6 +16,7 @@ const NEEDED_FOR: [&str; (FORMAT_NEWEST - FORMAT_BASELINE) as usize] = [
     "joining of datacenters with tokens, securing a cluster that is in use",
     "the precise HTTP status of a refusal that comes from a different agent",
     "restores and rollbacks, undo, moving folders, and keeping the last large deletion",
+    "the doctor's warning about databases that would not fail over",
 ];
 
 /// The formats of a datacenter.

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::layout::{EAST, Process, Role, agent_of, instances, other, servers};
+use super::layout::{DATABASES, EAST, Process, Role, SHOP, agent_of, instances, other, servers};
 use super::ports::{Port, Ports};
 
 /// All agents start at the same time, so the first attempt to join often comes too early.
@@ -51,6 +51,20 @@ pub(super) fn of(agent: Process, ports: &Ports, gossip_key: &str) -> Value {
             instances(agent.datacenter).map(|(instance, name)| service(instance, name, ports)).collect();
     }
     config
+}
+
+/// The `failover` block of an agent in east.
+pub(super) fn failover(agent: Process, ports: &Ports, password: &str) -> Value {
+    if agent.role == Role::Client {
+        return json!({ "routes": [{ "cluster": SHOP, "primary_port": ports.number(agent, Port::Sql) }] });
+    }
+    json!({
+        "seeds": [ports.address(DATABASES[0], Port::Sql).to_string()],
+        "recover_primaries": ["*"],
+        "aliases": [{ "pattern": ".", "alias": SHOP }],
+        "block_period": "0s",
+        "database": { "user": "quorate", "password": password, "replication_user": "repl", "replication_password": password },
+    })
 }
 
 fn service(instance: Process, name: &str, ports: &Ports) -> Value {

@@ -22,6 +22,7 @@ pub(super) enum Role {
     Client,
     /// An instance of the service with this name.
     Instance(&'static str),
+    Database,
 }
 
 pub(super) type Set = BTreeSet<Process>;
@@ -43,6 +44,16 @@ pub(super) const ALL: [Process; 10] = [
     Process { datacenter: WEST, role: Role::Instance(PAYMENTS), name: "payments-2" },
 ];
 
+/// The alias of the database servers, and the name of their database and of its user.
+pub(super) const SHOP: &str = "shop";
+
+/// These run only where MariaDB is installed. The first starts as the primary.
+pub(super) const DATABASES: [Process; 3] = [
+    Process { datacenter: EAST, role: Role::Database, name: "db-1" },
+    Process { datacenter: EAST, role: Role::Database, name: "db-2" },
+    Process { datacenter: EAST, role: Role::Database, name: "db-3" },
+];
+
 /// The agent that checks a datacenter's services, and that the demo asks about it.
 pub(super) fn agent_of(datacenter: &str) -> Process {
     if datacenter == EAST { UI_AGENT } else { WEST_SERVER }
@@ -60,7 +71,7 @@ pub(super) fn servers(datacenter: &str) -> Set {
 pub(super) fn instances(datacenter: &str) -> impl Iterator<Item = (Process, &'static str)> {
     ALL.into_iter().filter(move |it| it.datacenter == datacenter).filter_map(|it| match it.role {
         Role::Instance(service) => Some((it, service)),
-        Role::Server | Role::Client => None,
+        Role::Server | Role::Client | Role::Database => None,
     })
 }
 

@@ -10,7 +10,7 @@ use std::ops::Range;
 
 use tokio::net::TcpSocket;
 
-use super::layout::{ALL, Process, Role, UI_AGENT};
+use super::layout::{ALL, DATABASES, Process, Role, UI_AGENT};
 
 /// Where commands and client libraries look for an agent.
 const UI_PORT: u16 = 8500;
@@ -25,6 +25,8 @@ pub(super) enum Port {
     Lan,
     Wan,
     Server,
+    /// That of a database server, or of a client agent's route to the primary.
+    Sql,
 }
 
 pub(super) struct Ports {
@@ -45,7 +47,7 @@ impl Ports {
         };
         let mut free = CANDIDATES.filter(|it| Some(*it) != ui_port).filter_map(|it| Some((it, reserve(it).ok()?)));
         let mut ports = Self { numbers: BTreeMap::new(), reservations: Vec::new() };
-        for process in ALL {
+        for process in ALL.into_iter().chain(DATABASES) {
             for port in needed(process.role) {
                 let (number, socket) = free.next().ok_or_else(|| format!("no free port in {CANDIDATES:?}"))?;
                 ports.numbers.insert((process, *port), number);
@@ -68,7 +70,9 @@ impl Ports {
 
 fn needed(role: Role) -> &'static [Port] {
     match role {
-        Role::Server | Role::Client => &[Port::Http, Port::Dns, Port::Lan, Port::Wan, Port::Server],
+        Role::Server => &[Port::Http, Port::Dns, Port::Lan, Port::Wan, Port::Server],
+        Role::Client => &[Port::Http, Port::Dns, Port::Lan, Port::Wan, Port::Server, Port::Sql],
+        Role::Database => &[Port::Sql],
         Role::Instance(_) => &[Port::Http],
     }
 }

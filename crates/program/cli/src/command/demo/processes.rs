@@ -1,4 +1,4 @@
-//! Starts and kills the demo's processes. All are this same program, and keep their files in one temporary directory.
+//! Starts and kills the demo's processes. All begin as this same program, and keep their files in one temporary directory.
 //!
 //! Dropping [`Processes`] kills them and removes the directory. If the demo itself is killed, the kernel kills them, and
 //! only the directory stays.
@@ -13,15 +13,16 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::Context as _;
 use quorate_base::host::{Random as _, RealRandom};
-use rustix::process::{Signal, set_parent_process_death_signal};
+use rustix::process::{Pid, Signal, kill_process_group, set_parent_process_death_signal};
 
 use super::config;
-use super::layout::{Process, Role, Set};
+use super::layout::{ALL, DATABASES, EAST, Process, Role, Set};
+use super::mariadb::{self, MariaDb};
 use super::ports::{Port, Ports};
 use crate::command::keygen::new_key;
 use crate::command::output::Failure;
 
-/// The only variable in a child's environment: the demo's process id.
+/// The variable in a child's environment that has the demo's process id.
 const PARENT_VARIABLE: &str = "QUORATE_DEMO_PID";
 
 /// How much of its log is shown when a process ends by itself. The reason is at the end.
@@ -39,23 +40,43 @@ pub(super) struct Processes<'a> {
     program: PathBuf,
     directory: PathBuf,
     gossip_key: String,
+    /// That of Quorate's accounts on the database servers.
+    password: String,
+    mariadb: Option<MariaDb>,
     children: BTreeMap<Process, Child>,
 }
 
 impl<'a> Processes<'a> {
     /// Creates the directory, and starts nothing yet.
-    pub(super) fn new(ports: &'a Ports) -> Result<Self, String> {
+    pub(super) fn new(ports: &'a Ports, mariadb: Option<MariaDb>) -> Result<Self, String> {
         let program = std::env::current_exe().map_err(|error| format!("can't find this program: {error}"))?;
         let mut suffix = [0; 4];
         RealRandom.fill(&mut suffix);
         let directory = std::env::temp_dir().join(format!("quorate-demo-{:08x}", u32::from_le_bytes(suffix)));
         let created = DirBuilder::new().mode(0o700).create(&directory);
         created.map_err(|error| format!("can't create {}: {error}", directory.display()))?;
-        Ok(Self { ports, program, directory, gossip_key: new_key(), children: BTreeMap::new() })
+        Ok(Self {
+            ports,
+            program,
+            directory,
+            gossip_key: new_key(),
+            password: new_key(),
+            mariadb,
+            children: BTreeMap::new(),
+        })
     }
 
     pub(super) fn directory(&self) -> &Path {
         &self.directory
+    }
+
+    pub(super) fn mariadb(&self) -> Option<&MariaDb> {
+        self.mariadb.as_ref()
+    }
+
+    /// Those that this demo has, whether or not they run.
+    pub(super) fn all(&self) -> Set {
+        ALL.into_iter().chain(DATABASES.into_iter().filter(|_| self.mariadb.is_some())).collect()
     }
 
     pub(super) fn running(&self) -> Set {
@@ -71,17 +92,23 @@ impl<'a> Processes<'a> {
 
     fn spawn(&self, process: Process) -> std::io::Result<Child> {
         let mut command = Command::new(&self.program);
+        command.current_dir(&self.directory).env_clear().env(PARENT_VARIABLE, std::process::id().to_string());
         if let Role::Instance(_) = process.role {
             let port = self.ports.number(process, Port::Http).to_string();
             command.args(["demo", "-instance", process.name, "-http-port", &port]);
+        } else if process.role == Role::Database {
+            mariadb::write_files(&self.directory, process, self.ports, &self.password)?;
+            command.args(["demo", "-database", process.name]).envs(std::env::var_os("PATH").map(|it| ("PATH", it)));
         } else {
             let file = format!("{}.json", process.name);
-            let config = config::of(process, self.ports, &self.gossip_key);
+            let mut config = config::of(process, self.ports, &self.gossip_key);
+            if self.mariadb.is_some() && process.datacenter == EAST {
+                config["failover"] = config::failover(process, self.ports, &self.password);
+            }
             fs::write(self.directory.join(&file), format!("{config:#}\n"))?;
             command.args(["agent", "-config-file", &file]);
         }
         let log = File::options().create(true).append(true).open(self.log_of(process))?;
-        command.current_dir(&self.directory).env_clear().env(PARENT_VARIABLE, std::process::id().to_string());
         // In a group of its own, it doesn't get the terminal's Ctrl-C.
         command.process_group(0).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()
     }
@@ -94,7 +121,7 @@ impl<'a> Processes<'a> {
     pub(super) fn kill(&mut self, processes: &Set) {
         let mut children: Vec<_> = processes.iter().filter_map(|process| self.children.remove(process)).collect();
         // Both fail only for a process that is gone already.
-        children.iter_mut().for_each(|child| drop(child.kill()));
+        children.iter().for_each(|child| _ = kill_process_group(Pid::from_child(child), Signal::KILL));
         children.iter_mut().for_each(|child| drop(child.wait()));
     }
 

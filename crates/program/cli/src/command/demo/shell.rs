@@ -8,11 +8,11 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::facts::Fact;
-use super::layout::{ALL, EAST, Role, Set, UI_AGENT, WEST, agent_of, has_quorum, named, servers};
-use super::mishap;
+use super::layout::{DATABASES, EAST, Role, Set, UI_AGENT, WEST, agent_of, has_quorum, named, servers};
 use super::ports::{Port, Ports};
 use super::probes::Probes;
 use super::processes::Processes;
+use super::{databases, mishap};
 use crate::command::output::{Failure, columns, print, print_block, write};
 
 /// The rest of a longer line is ignored. No command comes close.
@@ -24,6 +24,7 @@ Keep the UI open, and type here:
   kill web-1      its health check fails, and it leaves DNS
   kill payments   clients in east are sent to west
   kill west       a whole datacenter goes down
+  kill primary    a replica takes over, and no order is lost (needs MariaDB)
   revive          start everything again (or: revive NAME)
   delete config   all keys under config/ are gone; the timeline shows it
   undo            they are back
@@ -56,7 +57,9 @@ impl Shell<'_, '_> {
                 ["delete", "config"] => print_block(mishap::delete_config(self.probes.client(EAST)).await)?,
                 ["undo"] => print_block(mishap::undo(self.probes.client(EAST)).await)?,
                 ["kill", "leader"] => self.kill_leader().await?,
-                ["revive"] | ["revive", "all"] => self.revive(&Set::from(ALL)).await?,
+                ["revive"] | ["revive", "all"] => self.revive(&self.processes.all()).await?,
+                ["kill", "primary"] => self.kill_primary().await?,
+                ["revive", "primary"] => self.revive(&(&self.processes.all() & &DATABASES.into())).await?,
                 ["revive", "leader"] => self.revive(&servers(EAST)).await?,
                 ["kill" | "revive", name] if name == UI_AGENT.name => {
                     print("That agent serves the UI, so it stays up.")?
@@ -82,13 +85,16 @@ impl Shell<'_, '_> {
     fn help(&self) -> Result<(), Failure> {
         let http = self.ports.address(UI_AGENT, Port::Http);
         let dns = self.ports.number(UI_AGENT, Port::Dns);
+        let sql = self.ports.number(UI_AGENT, Port::Sql);
+        let sql = self.processes.mariadb().map(|_| format!("mariadb -h 127.0.0.1 -P {sql} -u shop shop\n  "));
+        let sql = sql.unwrap_or_default();
         let files = self.processes.directory().display();
         print_block(format!(
             "\nWeb UI: http://{http}/ui/\n\n\
              In a second terminal, try:\n  \
              dig @127.0.0.1 -p {dns} +short payments.query.consul SRV\n  \
              quorate kv get -http-addr={http} -recurse config/\n  \
-             tail -f {files}/*.log\n\n{COMMANDS}"
+             {sql}tail -f {files}/*.log\n\n{COMMANDS}"
         ))
     }
 
@@ -99,13 +105,14 @@ impl Shell<'_, '_> {
             let leader = if has_quorum(datacenter, &running) { self.probes.leader(datacenter).await } else { None };
             let mut agents = Vec::new();
             let mut services = Vec::new();
-            for process in ALL.into_iter().filter(|it| it.datacenter == datacenter) {
+            for process in self.processes.all().into_iter().filter(|it| it.datacenter == datacenter) {
                 let note = match process {
                     _ if !running.contains(&process) => " (down)",
                     _ if leader == Some(process) => " (leader)",
                     _ => "",
                 };
-                let list = if matches!(process.role, Role::Instance(_)) { &mut services } else { &mut agents };
+                let list =
+                    if matches!(process.role, Role::Server | Role::Client) { &mut agents } else { &mut services };
                 list.push(format!("{}{note}", process.name));
             }
             rows.push(vec![datacenter.to_owned(), agents.join(", "), services.join(", ")]);
@@ -120,6 +127,14 @@ impl Shell<'_, '_> {
             return self.kill(&Set::from([leader])).await;
         }
         print("There is no leader in east. Type \"revive\".")
+    }
+
+    async fn kill_primary(&mut self) -> Result<(), Failure> {
+        if !has_quorum(EAST, &self.processes.running()) {
+            return print("Without a majority of east's servers, nobody would replace it. Type \"revive\".");
+        }
+        let outcome = databases::kill_primary(self.processes, self.ports, &self.probes).await;
+        print_block(outcome.unwrap_or_else(|error| format!("{error:#}.")))
     }
 
     async fn kill(&mut self, wanted: &Set) -> Result<(), Failure> {
@@ -145,7 +160,14 @@ impl Shell<'_, '_> {
             self.processes.start(*process).map_err(|error| Failure::new(format!("Error: {error:#}")))?;
         }
         print(format!("Started {}.", names(&dead)))?;
-        self.report(&before, started).await
+        self.report(&before, started).await?;
+        if dead.is_disjoint(&DATABASES.into()) || !has_quorum(EAST, &self.processes.running()) {
+            return Ok(());
+        }
+        print(match databases::until_protected(&self.probes, DATABASES.len()).await {
+            Ok(_) => format!("  after {:.2} s: the primary has two replicas again", started.elapsed().as_secs_f64()),
+            Err(error) => format!("  {error:#}"),
+        })
     }
 
     /// Prints each consequence of a change when it is observed, with the time since the change.

@@ -88,10 +88,10 @@ fn damaged_bytes_never_panic() {
 
 #[test]
 fn a_newer_format_is_named_and_staged_records_do_not_nest() {
-    let newer = Malformed::Newer { found: 23 };
-    assert_eq!(decode_command(&[23, 0]), Err(newer));
-    assert_eq!(decode_record(&[1], 23), Err(newer));
-    let sentence = "format 23, and this Quorate reads formats up to 22; start the version of Quorate that wrote it, or \
+    let newer = Malformed::Newer { found: 24 };
+    assert_eq!(decode_command(&[24, 0]), Err(newer));
+    assert_eq!(decode_record(&[1], 24), Err(newer));
+    let sentence = "format 24, and this Quorate reads formats up to 23; start the version of Quorate that wrote it, or \
                     a later one";
     assert_eq!(newer.to_string(), sentence);
     assert_eq!(decode_record(&[11; 100_000], FORMAT_NEWEST), Err(Malformed::Tag(11)));

@@ -206,6 +206,7 @@ fn execution() -> Execution {
 /// The replies introduced in this format, by name.
 pub(super) fn replies(since: Format) -> Vec<(&'static str, Reply)> {
     match since {
+        23 => vec![("doctor-unready-databases", super::doctor::unready_databases().into())],
         22 => super::survey::replies(),
         20 => crate::codec::tests::joining_later::replies(),
         19 => crate::codec::tests::joining::replies(),

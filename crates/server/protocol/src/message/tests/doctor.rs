@@ -42,6 +42,15 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     all.map(|(name, reply)| (name, reply.into())).into()
 }
 
+/// What format 23 has added.
+pub(super) fn unready_databases() -> DoctorReply {
+    let mut reply = report(Condition::Ready, Tokenless::Denied);
+    if let DoctorReply::Report(node) = &mut reply {
+        node.server.as_mut().unwrap().unready_databases = vec!["shop: why".into()];
+    }
+    reply
+}
+
 fn diagnosis() -> DoctorReply {
     let finding = |severity| Finding {
         code: "code".into(),

@@ -37,7 +37,7 @@ fn path_of(name: &str) -> PathBuf {
 fn requests_of(format: Format) -> Vec<(String, Request)> {
     match format {
         FORMAT_FIRST => requests(),
-        2 | 21 => Vec::new(),
+        2 | 21 | 23 => Vec::new(),
         _ => added::requests(format),
     }
 }
