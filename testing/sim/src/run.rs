@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate_node::Handle;
 use quorate_protocol::Role;
-use quorate_state::{CheckStatus, FORMAT_NEWEST, MEMBERSHIP_CHECK, State};
+use quorate_state::{CheckStatus, FORMAT_BASELINE, FORMAT_NEWEST, FORMAT_OF_ROLLBACKS, MEMBERSHIP_CHECK, State};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -310,7 +310,7 @@ impl Run {
         self.cluster.follow_rewinds();
         let servers: Vec<_> = (0..self.cluster.machines.len()).filter_map(|position| self.look(position)).collect();
         // A restore finalizes the upgrade if all servers happen to have the newer release. There is no way back then.
-        self.cluster.mixes_releases &= servers.iter().all(|server| server.inside.state.format() < FORMAT_NEWEST);
+        self.cluster.mixes_releases &= servers.iter().all(|server| server.inside.state.format() <= FORMAT_BASELINE);
         for server in &servers {
             (server.status.role as u8, server.status.term, server.inside.applied).hash(&mut self.trace);
             format!("{:?}", server.inside.entries).hash(&mut self.trace);
@@ -402,10 +402,12 @@ impl Run {
         let is_alive = |state: &State, machine: &Machine| {
             state.check(&machine.name, MEMBERSHIP_CHECK).is_some_and(|check| check.status == CheckStatus::Passing)
         };
+        // A cluster that has started on the baseline is finalized by the last restore, as far as that needs.
+        let format = if self.plan.is_about_feed { FORMAT_OF_ROLLBACKS } else { FORMAT_NEWEST };
         states.all(|state| {
             state.restore_under_way().is_none()
                 && state.sessions().all(|session| session.ttl_ms == 0)
-                && state.format() == FORMAT_NEWEST
+                && state.format() >= format
                 && self.cluster.machines.iter().all(|machine| is_alive(&state, machine))
         })
     }

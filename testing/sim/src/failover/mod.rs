@@ -237,8 +237,10 @@ impl Run {
         if self.quirks.bool() {
             self.world.lock().databases.cuts.clear();
             let pause_ms = self.quirks.u64(..3_000);
-            self.pass(pause_ms).await?;
+            return self.pass(pause_ms).await;
         }
+        // If Quorate loses it too, it is as good as dead.
+        self.world.lock().troubled.insert(primary);
         Ok(())
     }
 
