@@ -32,7 +32,7 @@ use quorate_base::metrics::Registry;
 use quorate_failover::{CallHandler, Controller, Failover, Lease, Settings};
 use quorate_protocol::{BoxFuture, Caller, Consistency};
 use quorate_state::{FORMAT_NEWEST, Index};
-use quorate_topology::{AuditEntry, ClusterFilter, Kind, Policy, PromotionRule, Request, Thread, Verdict};
+use quorate_topology::{AuditEntry, ClusterFilter, Kind, Policy, PromotionRule, Protection, Request, Thread, Verdict};
 use tokio::time::{Instant, sleep, timeout};
 
 use self::model::{Databases, End, Link, Pause, Power, TICK_MS, key_of, number_of};
@@ -218,7 +218,8 @@ impl Run {
         let Some(cluster) = picture.registry.clusters().next() else { return false };
         let last = picture.registry.recoveries().rfind(|it| it.kind != Kind::Detection);
         let is_idle = last.is_none_or(|it| it.ended_ms.is_some());
-        if cluster.is_synchronous {
+        // While no replica has the earlier commits, the recovery finds out whether any is lost.
+        if cluster.is_synchronous && !matches!(cluster.protection, Protection::Begun(_)) {
             return is_idle && !cluster.protection.is_on() && picture.verdict(&cluster.primary) != Verdict::Unknown;
         }
         let failure = last.filter(|it| it.started_ms > since_ms).and_then(|it| it.failure.as_ref());
