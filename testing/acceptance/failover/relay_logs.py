@@ -47,7 +47,8 @@ def relay_logs(do: Driver, primary: Database, one: Database, other: Database) ->
                 holder.query("SELECT * FROM test.t LOCK IN SHARE MODE")
             do(replica, action, "")
             if replica is one:
-                wait(lambda: do(one, "NameBlockers", ""), "the applier waits")
+                waits = "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'"
+                wait(lambda it=waits: int(one.read(it)[0]["Value"]), "the applier waits")
                 channel = do.channel(one)
                 assert channel["received"] == written and not channel["is_applier_idle"], channel
                 assert channel["applied_position"] != channel["received_position"]
