@@ -45,7 +45,7 @@ def test_drag_menu_takeover_and_recovery(tab, shop):
 
     second.kill()
     tab.open("")
-    tab.main.get_by_role("link", name="acknowledge").click()
+    tab.main.get_by_role("link", name="has not been acknowledged").click()
     tab.sees("succeeded")
     expect(tab.row("server-")).to_have_count(3)
     assert tab.row("down").count() >= 2
