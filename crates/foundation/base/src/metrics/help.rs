@@ -167,6 +167,7 @@ static HELP: &[(&str, &str)] = &[
     ("quorate.dns.refused_connections", "DNS connections that were refused because there were too many."),
     ("quorate.dns.refused_waits", "DNS queries that were refused because too many were waiting."),
     ("quorate.failover.chores", "Times that a database server was fenced, rejoined, reconnected or repaired."),
+    ("quorate.failover.clusters_without_failover", "Clusters that would get no new primary; only on the leader."),
     ("quorate.failover.clusters_without_writes", "Clusters that take no writes, for any reason; only on the leader."),
     ("quorate.failover.consul_writes_failed", "Writes of primaries to the separate Consul that failed."),
     ("quorate.failover.findings", "Database servers with a problem; only on the leader."),
