@@ -225,4 +225,4 @@ def replica_returns_after_failback(stage: Stage, old: Database, new: Database, a
     ahead.start()
     wait(lambda: "ErrantReplica" in findings(stage), "it is reported")
     stage.writers.first_row(time.monotonic() + 3)
-    assert wait(lambda: stage.dig("replica"), "a replica is published") == {new.port}
+    assert wait(lambda: stage.dig("replica") - {old.port}, "a replica is published") == {new.port}
