@@ -40,7 +40,7 @@ pub struct Sighting {
     pub(crate) unacknowledged_since_ms: Option<u64>,
     /// When the first probe began that has found it read-only, if it still is.
     pub(crate) read_only_since_ms: Option<u64>,
-    /// The same for one that has found it writable.
+    /// When the first probe began that has found it writable, if it still is.
     pub(crate) writable_since_ms: Option<u64>,
     /// When a heartbeat write was last found waiting for a lock, unless one was committed since.
     pub(crate) blocked_ms: Option<u64>,

@@ -62,7 +62,7 @@ impl Registry {
         elections
     }
 
-    /// Only a server's administrator can give it a source or a group. But whoever may replicate can name a replica.
+    /// Only a server's administrator can give it a source or a group. But any replication account can name a replica.
     fn add_neighbours(&mut self, key: &InstanceKey, instance: &Instance, policy: &Policy, now_ms: u64) {
         let is_trusted = self.server(key).is_some_and(|server| !server.is_untrusted);
         let sources = instance.channels.iter().filter_map(|channel| channel.source.as_ref());
