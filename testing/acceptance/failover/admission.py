@@ -41,8 +41,23 @@ def rebuilt_server_lacks_rows(stage: Stage, primary: Database, replica: Database
     stop_writing(stage, primary)
     replica.run("SET sql_log_bin = 0", "DELETE FROM test.kept")
     Operator(stage).refuses(f"rebuild -i {replica}", "test.kept")
+    Operator(stage)(f"end-maintenance -i {replica}")
+    check_says(stage, "accept-data")
     is_out(stage, replica)
     assert stage.kill(primary) is other
+
+
+@scenario(applies=IS_MARIADB)
+def rebuilt_server_has_filters(stage: Stage, primary: Database, replica: Database, _: Database) -> None:
+    """It may lack the tables that it ignores, and no others."""
+    replica.run("STOP SLAVE", "SET GLOBAL replicate_wild_ignore_table = 'test.tmp%'", "START SLAVE")
+    for table in "tmp1", "kept":
+        primary.run(f"CREATE TABLE test.{table} (id INT PRIMARY KEY)", f"INSERT INTO test.{table} VALUES (1)")
+    stage.begin(hooks={"rebuild": [{"args": ["true"]}]})
+    stop_writing(stage, primary)
+    Operator(stage)(f"rebuild -i {replica}")
+    replica.run("SET sql_log_bin = 0", "DELETE FROM test.kept")
+    Operator(stage).refuses(f"rebuild -i {replica}", "1 tables differ from the donor's, such as test.kept")
 
 
 @scenario("--read-only", *LAX)
@@ -124,6 +139,7 @@ def password_changes(stage: Stage, old: Database, *replicas: Database) -> None:
     wait(lambda: stage.known() == 0, "the probes fail")
     wait(lambda: stage.metric("clusters_without_failover") == 1, "the metric is 1")
     stage.writers.first_row(time.monotonic() + 3)
+    assert "takes no writes" not in Operator(stage).attempt("check").stdout
     assert stage.dig("replica") == {it.port for it in replicas}
     reload_with(stage, accounts=[{"pattern": "^db", "password": "changed"}])
     wait(lambda: stage.known() == 3 and stage.metric("clusters_without_failover") == 0, "the probes succeed")

@@ -10,7 +10,7 @@ import pymysql
 from databases import Database, wait
 from lib.network import split
 from pitfalls import take_over
-from pool import Pool
+from pool import Pool, by_key
 from reports import session_after
 from server import DIE_WITH_PARENT
 from stage import Stage, call, scenario
@@ -67,8 +67,7 @@ def pool_follows(stage: Stage, pool: Pool, first: Database, second: Database) ->
 def pool_without_proxy(stage: Stage, first: Database, second: Database, _: Database) -> None:
     """It looks the primary up for each new connection, so it must be disconnected after the new one is published."""
     begin_with_account(stage)
-    address = lambda: ((key := stage.published().split(":"))[0], int(key[1]))
-    stage.count(pool_follows(stage, Pool(stage, address), first, second))
+    stage.count(pool_follows(stage, Pool(stage, lambda: by_key(stage)), first, second))
 
 
 def pool_behind_haproxy(stage: Stage, name: str) -> None:

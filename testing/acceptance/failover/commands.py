@@ -258,8 +258,7 @@ def repair(do: Operator, top: Database, a: Database, b: Database) -> None:
 
     def vouch_for(server: Database) -> None:
         wait(lambda: server.port not in do.stage.dig("replica"), "it is out of service")
-        for verb in "begin", "end":
-            do(f"{verb}-maintenance -i {server}" + " -reason compared" * (verb == "begin"))
+        do.prints(f"accept-data -i {server}", server)
         wait(lambda: server.port in do.stage.dig("replica"), "it is back")
 
     vouch_for(a)

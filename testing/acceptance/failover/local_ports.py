@@ -58,8 +58,8 @@ def port_of(session: pymysql.Connection) -> int | None:
         return None
 
 
-def pool_at(stage: Stage, router: Agent) -> Pool:
-    return Pool(stage, lambda: (router.address, PRIMARY_PORT))
+def pool_at(stage: Stage, router: Agent, **options) -> Pool:
+    return Pool(stage, lambda: (router.address, PRIMARY_PORT), **options)
 
 
 @scenario()
@@ -168,6 +168,26 @@ def route_with_wrong_alias(stage: Stage, *_: Database) -> None:
     except pymysql.Error as error:
         stage.counts = str(error)
     assert "1105" in stage.counts and "primary of shp: no primary is published under this alias" in stage.counts, stage.counts
+
+
+@scenario()
+def routes_are_reloaded(stage: Stage, primary: Database, *replicas: Database) -> None:
+    """A route that stays keeps its connections, and a port that is taken refuses the whole reload."""
+    router, file = begin(stage), stage.directory / "routes.hcl"
+    first = file.read_text()
+
+    def reload_with(port: int | None) -> tuple[int, str]:
+        more = f'}}, {{ cluster = "{ALIAS}", address = "{router.address}", primary_port = {port} }}]'
+        file.write_text(first.replace("}]", more) if port else first)
+        return router.request("PUT", "/v1/agent/reload")
+
+    with connect(router) as session:
+        assert reload_with(7000)[0] == 200
+        added = connect(router, 7000)
+        assert reload_with(8301)[0] != 200 and port_of(added) == primary.port
+        assert reload_with(None)[0] == 200
+        wait(lambda: port_of(added) is None and not reached(7000, router.address), "the route is closed")
+        assert port_of(session) == primary.port
 
 
 def cpu_seconds(process: subprocess.Popen) -> float:

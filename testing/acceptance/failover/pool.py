@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -12,20 +13,19 @@ from databases import SECONDS_MAX, wait
 from stage import Stage
 from writers import PAUSE_SECONDS, Row
 
-SIZE = 8
 # Above those of the stage's own writers.
-FIRST_ID = 10**9
+IDS = itertools.count(10**9)
 
 
 class Pool:
     """A thread for each connection. Its rows are counted with the stage's."""
 
-    def __init__(self, stage: Stage, address: Callable[[], tuple[str, int]]) -> None:
+    def __init__(self, stage: Stage, address: Callable[[], tuple[str, int]], size: int = 8) -> None:
         self.stage, self.address = stage, address
-        self.rows: list[list[Row]] = [[] for _ in range(SIZE)]
-        self._ids, self._stop = itertools.count(FIRST_ID), threading.Event()
+        self.rows: list[list[Row]] = [[] for _ in range(size)]
+        self._stop = threading.Event()
         self._engine = sqlalchemy.create_engine(
-            "mysql+pymysql://", creator=self._connect, pool_size=SIZE, max_overflow=0, isolation_level="AUTOCOMMIT"
+            "mysql+pymysql://", creator=self._connect, pool_size=size, max_overflow=0, isolation_level="AUTOCOMMIT"
         )
 
     @contextlib.contextmanager
@@ -55,14 +55,28 @@ class Pool:
         return max(after.acknowledged - before.acknowledged for *_, (before, after) in moves)
 
     def _connect(self) -> pymysql.Connection:
-        host, port = self.address()
+        try:
+            host, port = self.address()
+        except (ValueError, subprocess.CalledProcessError) as error:
+            raise pymysql.OperationalError("the lookup has failed") from error
         return pymysql.connect(host=host, port=port, user="pooled", read_timeout=SECONDS_MAX)
 
     def _run(self, rows: list[Row]) -> None:
         while not self._stop.wait(PAUSE_SECONDS):
             with contextlib.suppress(sqlalchemy.exc.DBAPIError), self._engine.connect() as session:
                 port = session.exec_driver_sql("SELECT @@port").scalar()
-                id, sent = next(self._ids), time.monotonic()
+                id, sent = next(IDS), time.monotonic()
                 session.exec_driver_sql(f"INSERT INTO test.t (id) VALUES ({id})")
                 rows.append(Row(id, next(it for it in self.stage.databases if it.port == port), sent, time.monotonic()))
                 self.stage.writers.rows.append(rows[-1])
+
+
+def by_key(stage: Stage) -> tuple[str, int]:
+    host, port = (stage.published() or "").split(":")
+    return host, int(port)
+
+
+def by_name(stage: Stage) -> tuple[str, int]:
+    """The SRV record has the port. If a failover comes between the two lookups, the connection fails."""
+    (address,), (port,) = stage.resolve("primary", "A"), stage.dig("primary")
+    return address, port

@@ -1,17 +1,20 @@
 """Random faults with the manual's first example. After each, one server is writable and all have every acknowledged row.
 
-A pool writes through the local port of the manual's route, and other clients write to whichever server lets them.
+Three pools write: through the local port of the manual's route, by DNS, and by the key. Other clients write to whichever server
+lets them.
 
 DATABASE_FAULTS is their number, shared among four topologies; without it, nothing here runs. SEED chooses the topologies
 and the faults; it is a fresh one by default.
 """
 
 import collections
+import contextlib
 import os
 import random
 
 import local_ports
 from databases import IS_MARIADB, worded
+from pool import Pool, by_key, by_name
 from stage import SCENARIOS, Scenario, Stage
 from trial import Trial
 
@@ -19,6 +22,7 @@ FAULTS = int(os.environ.get("DATABASE_FAULTS", "0"))
 # Each scenario has a process of its own, which inherits this.
 SEED = int(os.environ.setdefault("SEED", str(random.SystemRandom().randrange(2**32))))
 TOPOLOGIES = 4
+POOL_SIZE = 2
 # What a fourth server may be.
 EXTRAS = [None, "replica", "chained replica", "delayed replica"]
 
@@ -51,13 +55,18 @@ def play(stage: Stage, draw: random.Random, extra: str | None, count: int) -> No
     drawn = f"SEED={SEED}: {extra or 'three servers'}"
     set_up(stage, extra)
     router = local_ports.begin(stage)
+    pools = [local_ports.pool_at(stage, router, size=POOL_SIZE)]
+    pools += [Pool(stage, lambda find=find: find(stage), POOL_SIZE) for find in (by_key, by_name)]
     try:
-        with local_ports.pool_at(stage, router).running() as pool:
+        with contextlib.ExitStack() as running:
+            for pool in pools:
+                running.enter_context(pool.running())
             for _ in range(count):
                 history.append([])
                 trial.strike(history[-1])
                 trial.settle()
-                pool.wait_until_at(trial.primary.port)
+                for pool in pools:
+                    pool.wait_until_at(trial.primary.port)
                 trial.check()
     except Exception as error:
         error.add_note("\n".join([drawn, f"after {history}", *describe(stage)]))

@@ -2,16 +2,17 @@
 //!
 //! The agent beside a database holds the key `quorate/leases/HOST:PORT` with a session; the value is the time to live
 //! in milliseconds. If it can't renew the session for that long, it keeps the database fenced. It never makes it
-//! writable. While its own probes of the database fail, it says so in the key's flags.
+//! writable: the key's flags tell the controller that it has closed the database, and also when its probes fail.
 //!
 //! Before a promotion the controller ends the session, and waits until that time has passed. An agent that is not cut
 //! off notices sooner. It locks the key again only after the database is read-only or gone, which ends the wait.
 
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_base::panics::OrAbort as _;
 use quorate_node::Handle;
 use quorate_protocol::{Caller, Consistency, LEASE_PREFIX, Proposal, Query, calls};
 use quorate_state::{
@@ -32,8 +33,10 @@ const PAUSE: Duration = Duration::from_millis(100);
 const RENEWALS: u32 = 10;
 /// How long a lookup of the database's name may take.
 const LOOKUP_TIMEOUT: Duration = Duration::from_millis(300);
-/// The flags of the key while the agent can't use its database, and so could not fence it.
+/// A flag of the key: the agent can't use its database, and so could not fence it.
 const CANNOT_FENCE: u64 = 1;
+/// A flag of the key: the agent has fenced a database that took writes, and has not seen it writable since.
+const HAS_CLOSED: u64 = 2;
 
 /// The lease of the database beside this agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +64,7 @@ impl Lease {
         // An agent that restarts has this long to take over its session.
         let (valid_until, watching) = watch::channel(Instant::now() + self.ttl);
         let (found, address) = watch::channel(None);
-        let database = Database { name: &self.database, address, databases: &*databases };
+        let database = Database { name: &self.database, address, databases: &*databases, access: Mutex::default() };
         let resolving = async {
             loop {
                 let first = first_address(&self.database).await;
@@ -71,13 +74,11 @@ impl Lease {
                 sleep(self.ttl).await;
             }
         };
-        let flags = watch::Sender::new(0);
         let renewing = async {
             let mut is_failing = false;
             loop {
                 let began = Instant::now();
-                let flags = *flags.borrow();
-                let renewed = timeout(self.ttl / 2, self.renew(&node, &database, flags)).await;
+                let renewed = timeout(self.ttl / 2, self.renew(&node, &database)).await;
                 let renewed = renewed.unwrap_or_else(|_| Err(Error::cluster("no answer in time")));
                 match &renewed {
                     Ok(()) => valid_until.send_modify(|until| *until = began + self.ttl),
@@ -88,17 +89,13 @@ impl Lease {
                 sleep(self.ttl / RENEWALS).await;
             }
         };
-        tokio::join!(resolving, renewing, self.verify_access(&*databases, &flags), self.enforce(watching, &database));
+        tokio::join!(resolving, renewing, self.verify_access(&database), self.enforce(watching, &database));
     }
 
-    /// Keeps a session on the database, and sets the key's flags while it has none.
-    async fn verify_access(&self, databases: &dyn Databases, flags: &watch::Sender<u64>) {
+    /// Keeps a session on the database.
+    async fn verify_access(&self, database: &Database<'_>) {
         loop {
-            let error = databases.probe(&self.database, Heartbeat::Skip).await.err();
-            let before = flags.send_replace(if error.is_some() { CANNOT_FENCE } else { 0 });
-            if let Some(error) = error.filter(|_| before != CANNOT_FENCE) {
-                warn!(%error, "can't probe the database, so it could not be fenced if the lease ran out");
-            }
+            database.probe().await;
             sleep(self.ttl / RENEWALS).await;
         }
     }
@@ -124,15 +121,17 @@ impl Lease {
         }
     }
 
-    async fn renew(&self, node: &Handle, database: &Database<'_>, flags: u64) -> Result<(), Error> {
+    async fn renew(&self, node: &Handle, database: &Database<'_>) -> Result<(), Error> {
         let caller = node.acl().agent_caller();
-        let session = match read(node, &caller, &self.database).await? {
-            Some(Entry { holder: Some(session), ttl, flags: stored }) => {
+        let entry = read(node, &caller, &self.database).await?;
+        let stored = entry.as_ref().map_or(0, |entry| entry.flags);
+        let session = match entry {
+            Some(Entry { holder: Some(session), ttl, .. }) => {
                 let renewal = calls::renew_session(session).by(caller.clone());
                 if node.call(renewal).await.map_err(Error::cluster)?.is_none() {
                     return Err(Error::cluster("its session has ended"));
                 }
-                if ttl == self.ttl && stored == flags {
+                if ttl == self.ttl && stored == database.flags(stored) {
                     return Ok(());
                 }
                 session
@@ -144,7 +143,8 @@ impl Lease {
             }
             None => self.create_session(node, &caller).await?,
         };
-        let value = KeyValue { value: self.ttl.as_millis().to_string().into_bytes().into(), flags };
+        let value =
+            KeyValue { value: self.ttl.as_millis().to_string().into_bytes().into(), flags: database.flags(stored) };
         let verb = KeyVerb::Lock(value, SessionReference(session.to_string()));
         let lock = Operation::Key(KeyOperation { key: key_name(&self.database).as_str().into(), verb });
         match propose(node, &caller, lock, None).await? {
@@ -174,9 +174,45 @@ struct Database<'a> {
     /// Where that name last led. A machine that is cut off may not reach its resolver either.
     address: watch::Receiver<Option<InstanceKey>>,
     databases: &'a dyn Databases,
+    access: Mutex<Access>,
+}
+
+/// What the agent has seen of its database since it started.
+#[derive(Default)]
+struct Access {
+    is_failing: bool,
+    /// When it last stopped its writes.
+    closed_at: Option<Instant>,
+    /// When the last probe began that found it writable.
+    open_at: Option<Instant>,
 }
 
 impl Database<'_> {
+    async fn probe(&self) {
+        let began = Instant::now();
+        let probed = self.databases.probe(self.name, Heartbeat::Skip).await;
+        let mut access = self.access.lock().or_abort();
+        match &probed {
+            Ok(instance) if !instance.is_read_only => access.open_at = Some(began),
+            Err(error) if !access.is_failing => {
+                warn!(%error, "can't probe the database, so it could not be fenced if the lease ran out");
+            }
+            _ => {}
+        }
+        access.is_failing = probed.is_err();
+    }
+
+    /// The flags that its key should have. `stored` remembers a fence from before the agent's start.
+    fn flags(&self, stored: u64) -> u64 {
+        let access = self.access.lock().or_abort();
+        let closed = match (access.closed_at, access.open_at) {
+            (None, None) => stored & HAS_CLOSED,
+            (closed_at, open_at) if closed_at > open_at => HAS_CLOSED,
+            _ => 0,
+        };
+        closed | if access.is_failing { CANNOT_FENCE } else { 0 }
+    }
+
     /// Succeeds if it is read-only afterwards, or does not run.
     async fn stop_writes(&self) -> Result<(), Error> {
         let address = self.address.borrow().clone().filter(|address| address != self.name);
@@ -186,7 +222,8 @@ impl Database<'_> {
     }
 
     async fn stop_writes_at(&self, key: &InstanceKey) -> Result<(), Error> {
-        match self.databases.probe(key, Heartbeat::Skip).await {
+        let probed = self.databases.probe(key, Heartbeat::Skip).await;
+        match &probed {
             Ok(instance) if instance.is_fenced() => return Ok(()),
             // The readers of a replica are left alone.
             Ok(instance) if instance.is_read_only && !instance.channels.is_empty() => return Ok(()),
@@ -194,6 +231,10 @@ impl Database<'_> {
             _ => {}
         }
         let fenced = self.databases.act(key, &Action::Fence { grace_ms: 0 }).await;
+        // A fence that fails may still have made it read-only.
+        if probed.map_or(fenced.is_ok(), |instance| !instance.is_read_only) {
+            self.access.lock().or_abort().closed_at = Some(Instant::now());
+        }
         fenced.map_err(|error| Error::Database { key: key.clone(), message: error.0 })?;
         warn!(database = %self.name, "made the database read-only, because it has no lease");
         Ok(())
@@ -229,16 +270,18 @@ pub(crate) async fn problem(node: &Handle, database: &InstanceKey) -> Result<Opt
         Some(Entry { holder: None, .. }) => {
             Some(format!("no agent holds its lease. Remedy: start the agent, or delete the key {}", key_name(database)))
         }
-        Some(Entry { flags: CANNOT_FENCE, .. }) => {
+        Some(Entry { flags, .. }) if flags & CANNOT_FENCE != 0 => {
             Some("the agent with its lease could not fence it. Remedy: see that agent's log".to_owned())
         }
         _ => None,
     })
 }
 
-/// Whether an agent holds a database's lease.
-pub(crate) fn is_held(database: &InstanceKey, state: &State) -> bool {
-    state.key(key_name(database).as_bytes()).is_some_and(|entry| entry.session.is_some())
+/// Whether an agent has made a database read-only for want of its lease, and holds that again.
+pub(crate) fn has_closed(database: &InstanceKey, state: &State) -> bool {
+    state
+        .key(key_name(database).as_bytes())
+        .is_some_and(|entry| entry.session.is_some() && entry.flags & HAS_CLOSED != 0)
 }
 
 async fn first_address(key: &InstanceKey) -> Option<IpAddr> {
@@ -272,8 +315,6 @@ async fn propose(node: &Handle, caller: &Caller, operation: Operation, term: Opt
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Mutex;
-
     use quorate_topology::{ActionError, Call, Instance, ProbeError};
 
     use super::*;
@@ -302,10 +343,13 @@ mod tests {
     async fn writes_are_stopped_without_a_resolver() {
         let databases = Unresolved::default();
         let (found, address) = watch::channel(None);
-        let database = Database { name: &"db1".parse().unwrap(), address, databases: &databases };
+        let database =
+            Database { name: &"db1".parse().unwrap(), address, databases: &databases, access: Mutex::default() };
         assert!(database.stop_writes().await.is_err());
+        assert_eq!((database.flags(0), database.flags(HAS_CLOSED)), (0, HAS_CLOSED));
         found.send_replace("10.0.0.1".parse().ok());
         database.stop_writes().await.unwrap();
         assert_eq!(*databases.0.lock().unwrap(), [Action::Fence { grace_ms: 0 }]);
+        assert_eq!(database.flags(0), HAS_CLOSED);
     }
 }

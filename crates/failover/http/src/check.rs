@@ -38,7 +38,7 @@ pub(crate) async fn run(controller: &Controller, arguments: &Arguments) -> Outco
 
 async fn review(cluster: &Cluster, picture: &Picture, controller: &Controller) -> Report {
     let Review { outage, successor, would_fail_over, is_unfenced, mut problems, mut risks } =
-        quorate_topology::review(cluster, picture, &controller.settings().policy);
+        quorate_topology::review(cluster, picture, controller.policy());
     problems.extend(controller.missing_hooks());
     for (key, _) in picture.registry.servers_of(cluster.id) {
         problems.extend(controller.lease_problem(key).await);

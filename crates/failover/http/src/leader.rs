@@ -53,10 +53,7 @@ async fn answer(controller: Controller, call: &[u8], places: &Places) -> Outcome
             let picture = controller.picture();
             let changelog = controller.changelog();
             let render = move || {
-                read(
-                    &Scene { picture: &picture, policy: &controller.settings().policy, changelog: &changelog },
-                    &arguments,
-                )
+                read(&Scene { picture: &picture, policy: controller.policy(), changelog: &changelog }, &arguments)
             };
             host.offload(render).await.unwrap_or_else(|| Err(refused("the leader is stopping")))
         }

@@ -9,12 +9,22 @@ use regex::Regex;
 
 use crate::{Settings, TlsMode};
 
+/// How many untrusted names are remembered at least. That is far more than are probed while one action runs.
+const UNTRUSTED_MAX: usize = 100_000;
+
 pub(crate) struct Credentials {
     variants: Mutex<Variants>,
-    /// A name stays here until it is trusted. If it left when its probes end, an action under way could be tricked.
-    untrusted: Mutex<HashSet<InstanceKey>>,
+    /// A name stays here after its probes end. Otherwise an action under way could be tricked.
+    untrusted: Mutex<Untrusted>,
     /// Whether each server proves its name with a certificate.
     are_servers_verified: bool,
+}
+
+/// Each probe and each action names its server again, so only names that are long out of use are dropped.
+#[derive(Default)]
+struct Untrusted {
+    recent: HashSet<InstanceKey>,
+    older: HashSet<InstanceKey>,
 }
 
 /// The settings, once for each pair of accounts.
@@ -59,15 +69,17 @@ impl Credentials {
     }
 
     pub(crate) fn is_trusted(&self, key: &InstanceKey) -> bool {
-        self.are_servers_verified || !self.untrusted.lock().or_abort().contains(key)
+        let untrusted = self.untrusted.lock().or_abort();
+        self.are_servers_verified || !(untrusted.recent.contains(key) || untrusted.older.contains(key))
     }
 
     pub(crate) fn set_untrusted(&self, key: &InstanceKey, is_untrusted: bool) {
         let mut untrusted = self.untrusted.lock().or_abort();
         if !is_untrusted {
-            untrusted.remove(key);
-        } else if !untrusted.contains(key) {
-            untrusted.insert(key.clone());
+            untrusted.recent.remove(key);
+            untrusted.older.remove(key);
+        } else if untrusted.recent.insert(key.clone()) && untrusted.recent.len() >= UNTRUSTED_MAX {
+            untrusted.older = std::mem::take(&mut untrusted.recent);
         }
     }
 }

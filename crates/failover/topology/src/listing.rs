@@ -58,7 +58,10 @@ fn is_in_service(key: &InstanceKey, picture: &Picture) -> bool {
 
 /// Whether a replica is fit and fresh; `None` if that can't be told now.
 fn serves_reads(key: &InstanceKey, cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<bool> {
-    if picture.verdict(key) == Verdict::Unknown {
+    // If our password has changed, the other replicas will refuse it at their next probe.
+    let has_just_refused = matches!(picture.verdict(key), Verdict::Suspected(Symptom::Refusing, since_ms)
+        if picture.now_ms < since_ms + PROOF_INTERVALS * policy.probe_interval_ms);
+    if picture.verdict(key) == Verdict::Unknown || (has_just_refused && picture.current(key).is_none()) {
         return (!is_in_service(key, picture)).then_some(false);
     }
     let Some(instance) = picture.current(key).filter(|_| picture.doubt(key, Duty::Read).is_none()) else {

@@ -37,6 +37,10 @@ pub fn outage(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<S
                 Verdict::Suspected(Symptom::TooManyConnections, _) => "has no connection left",
                 // It may be idle, and refuse only us.
                 _ if is_heard => return None,
+                // Our password may have changed on all servers.
+                Verdict::Suspected(Symptom::Refusing, _) if replicas().all(|it| picture.current(it).is_none()) => {
+                    return None;
+                }
                 Verdict::Suspected(Symptom::Refusing, _) => "refuses Quorate, and has no replica connected",
                 _ => "does not answer",
             }

@@ -126,6 +126,11 @@ pub struct ClusterFilter {
 }
 
 impl ClusterFilter {
+    /// Selects every cluster.
+    pub fn all() -> Self {
+        Self { text: "*".to_owned(), pattern: None }
+    }
+
     /// Reads a filter.
     pub fn parse(text: &str) -> Result<Self, regex::Error> {
         let is_literal = text == "*" || text.starts_with("alias=");

@@ -83,9 +83,9 @@ impl Review {
             Some(doubt @ (Doubt::IgnoresSource | Doubt::SharesServerId)) => {
                 self.problems.push(format!("{key}: {doubt}, so it skips writes. Remedy: change that, then {rebuild}"));
             }
-            Some(doubt @ Doubt::HiddenDifferences) => self.problems.push(format!(
-                "{key}: {doubt}. Remedy: {rebuild}, or begin-maintenance and end-maintenance if its data is right"
-            )),
+            Some(doubt @ Doubt::HiddenDifferences) => self
+                .problems
+                .push(format!("{key}: {doubt}. Remedy: {rebuild}, or accept-data if you have compared the two")),
             _ => {}
         }
         if instance.semi_sync.lacks_acknowledgers() && instance.is_read_only {
@@ -126,7 +126,7 @@ impl Review {
             false if !sync.is_source_enabled => (
                 &mut self.risks,
                 "a failover loses the commits that no replica has received yet. Remedy: select the cluster in \
-                 recover_primaries, and not in asynchronous",
+                 recover_primaries, and not in asynchronous. After an upgrade, finalize it",
             ),
             false if !sync.is_source_active => (
                 &mut self.problems,

@@ -6,7 +6,7 @@ impl Cluster {
     /// Whether its primary is read-only by accident. One that an operator has made read-only stays so.
     pub(crate) fn is_due_to_reopen(&self, primary: &Instance, policy: &Policy) -> bool {
         let has_restarted = self.open_since_s.zip(primary.started_s).is_some_and(|(then_s, now_s)| then_s != now_s);
-        let is_accident = || (has_restarted || self.has_lease) && self.is_selected(&policy.recover_primaries);
+        let is_accident = || (has_restarted || self.is_closed_by_lease) && self.is_selected(&policy.recover_primaries);
         primary.is_read_only && policy.recovers_read_only.unwrap_or_else(is_accident)
     }
 }

@@ -22,6 +22,7 @@ use tracing::{error, info, warn};
 
 use super::consul::Consul;
 use super::listening;
+use super::routes::Routes;
 use super::terms::{proposal_bytes_max, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
@@ -54,6 +55,8 @@ struct Changeable {
     sizes: bool,
     /// Whether failover or a lease runs, and still has its block. Only then can accounts and the API's rules be replaced.
     failover: bool,
+    /// Whether databases are still published under the same service. Only then can the routes be replaced.
+    routes: bool,
 }
 
 impl Changeable {
@@ -63,7 +66,7 @@ impl Changeable {
         is_reloaded(key)
             && (self.https || !is_of_https)
             && (self.sizes || !SIZES.contains(&key))
-            && (self.failover || !key.starts_with("failover."))
+            && if key == "failover.routes" { self.routes } else { self.failover || !key.starts_with("failover.") }
     }
 
     /// Adopts the settings that may change. Everything else keeps the value that sockets, files and the log were set up
@@ -87,6 +90,9 @@ impl Changeable {
         }
         if let Some((now, fresh)) = now.lease.as_mut().zip(fresh.lease) {
             now.database.adopt_accounts(&fresh.database);
+        }
+        if self.routes {
+            now.routes = fresh.routes;
         }
         now.process = ProcessSettings {
             pid_file: now.process.pid_file.take(),
@@ -137,6 +143,7 @@ pub(super) struct Parts {
     pub(super) failover: Option<failover::Api>,
     /// The way to the database whose lease this agent holds.
     pub(super) leased: Option<Arc<quorate_mysql::Mysql>>,
+    pub(super) routes: Routes,
     /// DNS, if that is served.
     pub(super) dns: Option<quorate_dns::Server>,
     pub(super) telemetry: watch::Sender<TelemetrySettings>,
@@ -247,6 +254,9 @@ impl Reloader {
             self.check_automatic(&configuration.merged)?;
         }
         let zone = self.check(&configuration)?;
+        let changeable = self.changeable(&configuration);
+        let routes = if changeable.routes { &configuration.settings.routes } else { &self.current.routes };
+        let route_ports = self.parts.routes.listen(routes).map_err(|error| format!("{error:#}"))?;
         // This is the last step that can fail, and so the first that changes something.
         self.replace_certificates(&configuration.settings).await?;
         self.parts.tokens.reload(&self.current.acl, &configuration.settings.acl).await;
@@ -256,7 +266,6 @@ impl Reloader {
             warn!("{warning}");
         }
         let Configuration { settings, merged } = configuration;
-        let changeable = self.changeable(&settings);
         let changed = changed_keys(&self.started, &merged).into_iter().filter(|key| !changeable.applies(key));
         let (late, waiting): (Vec<_>, Vec<_>) = changed.partition(|key| is_for_bootstrap(key));
         let mut applied = changed_keys(&self.accepted, &merged);
@@ -264,6 +273,7 @@ impl Reloader {
         self.accepted = merged;
         changeable.adopt(&mut self.current, settings);
         self.apply();
+        self.parts.routes.replace(&self.current.routes, route_ports);
         self.parts.exposure.send_replace(exposure::of(&self.current, &self.parts.node, &self.parts.node_tls));
         if let Some(dns) = &self.parts.dns {
             dns.set_zone(zone);
@@ -311,8 +321,9 @@ impl Reloader {
         Ok(zone)
     }
 
-    fn changeable(&self, fresh: &Settings) -> Changeable {
+    fn changeable(&self, Configuration { settings: fresh, merged }: &Configuration) -> Changeable {
         Changeable {
+            routes: !changed_keys(&self.started, merged).contains(&"failover.service"),
             https: self.parts.tls.is_some() == fresh.http.tls.is_some()
                 && (!fresh.grpc.is_on()
                     || !self.current.grpc.is_on()
@@ -414,7 +425,7 @@ mod tests {
             failover { database {
               user = "b" password = "b" replication_user = "b" replication_password = "b" credentials_file = "/dev/null"
               accounts = [{ pattern = "b" password = "c" }]
-            } api {
+            } routes = [{ cluster = "b" primary_port = 6446 }] api {
               allow_anonymous_mutations = true allow_get_mutations = true read_only = true
               status_path = "b" url_prefix = "b"
               proxy_addresses = ["192.0.2.1"] proxy_header = "B" users = [{ name = "b" proxy = true }]
@@ -430,19 +441,20 @@ mod tests {
         }
         let mut now = read(STARTED);
         let fresh = read(FRESH);
-        Changeable { https: true, sizes: true, failover: true }.adopt(&mut now, fresh.clone());
+        Changeable { https: true, sizes: true, failover: true, routes: true }.adopt(&mut now, fresh.clone());
         assert_eq!(format!("{now:#?}"), format!("{fresh:#?}"));
     }
 
     #[test]
     fn what_does_not_fit_the_start_waits_for_a_restart() {
-        let changeable = Changeable { https: false, sizes: false, failover: false };
+        let changeable = Changeable { https: false, sizes: false, failover: false, routes: true };
         for (key, applies) in [
             ("tls.https.cert_file", false),
             ("tls.internal_rpc.cert_file", true),
             ("limits.kv_max_value_size", false),
             ("limits.txn_max_ops", true),
             ("failover.api.users", false),
+            ("failover.routes", true),
             ("datacenter", false),
         ] {
             assert_eq!(changeable.applies(key), applies, "{key}");

@@ -82,7 +82,8 @@ struct Sockets<'a> {
     dns: Vec<quorate_dns::Listeners>,
     failover: Option<failover::Prepared<'a>>,
     lease: Option<lease::Prepared>,
-    routes: routes::Prepared<'a>,
+    route_thread: Arc<SideThread>,
+    route_ports: routes::Ports,
     ports: ClusterPorts,
     /// Socket files and the PID file.
     files: Vec<Temporary>,
@@ -98,10 +99,11 @@ impl<'a> Sockets<'a> {
         let dns = listening::listen_dns(settings)?;
         let failover = settings.failover.as_ref().map(|own| failover::Prepared::new(own, host)).transpose()?;
         let lease = settings.lease.as_ref().map(|own| lease::Prepared::new(own, host)).transpose()?;
-        let routes = routes::Prepared::new(&settings.routes)?;
+        let route_thread = Arc::new(SideThread::new("routes"));
+        let route_ports = routes::Ports::default().for_routes(&settings.routes, &route_thread)?;
         let ports = ClusterPorts::open(settings, host, directory)?;
         files.extend(settings.process.pid_file.as_deref().map(files::write_pid).transpose()?);
-        Ok(Self { http_thread, http, tls, dns, failover, lease, routes, ports, files })
+        Ok(Self { http_thread, http, tls, dns, failover, lease, route_thread, route_ports, ports, files })
     }
 }
 
@@ -125,7 +127,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let (configuration, node_tls, enrolled) = prepare(configuration).await?;
     let settings = &configuration.settings;
     let log = program.log.clone();
-    let (base, Sockets { http_thread, http, tls, dns, failover, lease, routes, ports, files }) =
+    let (base, Sockets { http_thread, http, tls, dns, failover, lease, route_thread, route_ports, ports, files }) =
         claim(settings, adopted.as_ref(), &log)?;
     let Base { host, directory, metrics, .. } = &base;
 
@@ -154,7 +156,8 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     serve_http(host, http_thread.clone(), &server, http);
     let leased = lease.as_ref().map(|prepared| prepared.database.clone());
     let lease_thread = lease.map(|prepared| prepared.start(&node));
-    let route_thread = routes.start(&node, metrics);
+    let mut routes = routes::Routes::new(route_thread.clone(), node.clone(), metrics.clone());
+    routes.replace(&settings.routes, route_ports);
     let failover_tls = failover_api.as_ref().and_then(|api| api.tls.clone());
     let served = [("https", tls.clone()), ("grpc", grpc_tls.clone()), ("failover_api", failover_tls)];
     let served = served.into_iter().filter_map(|(usage, tls)| Some((usage, tls?))).collect();
@@ -168,6 +171,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         node: node.clone(),
         failover: failover_api,
         leased,
+        routes,
         log,
         server,
         agent,

@@ -21,10 +21,11 @@ const POLL_PAUSE: Duration = Duration::from_millis(50);
 type Counts = BTreeMap<Table, u64>;
 
 impl Controller {
-    /// Fails unless a copy has the donor's tables, with as many rows.
+    /// Fails unless a copy has the donor's tables, with as many rows. Those that either one filters out don't count.
     pub(super) async fn compare_tables(&self, copy: &InstanceKey, donor: &InstanceKey) -> Result<(), Error> {
         // Otherwise the counts would be hours apart.
         self.await_transactions(copy, donor).await?;
+        let channels = [self.probe(copy).await?.channels.clone(), self.probe(donor).await?.channels.clone()].concat();
         let mut suspects: Option<Vec<Table>> = None;
         let mut example = String::new();
         for _ in 0..ROUNDS_MAX {
@@ -34,7 +35,8 @@ impl Controller {
             let own = self.count_rows(copy, only).await?;
             self.await_transactions(donor, copy).await?;
             let after = self.count_rows(donor, only).await?;
-            let differing = differing(&before, &own, &after);
+            let mut differing = differing(&before, &own, &after);
+            differing.retain(|table| channels.iter().all(|channel| channel.replicates(table)));
             let Some(first) = differing.first() else { return Ok(()) };
             let rows =
                 |counts: &Counts| counts.get(first).map_or("no such table".to_owned(), |it| format!("{it} rows"));

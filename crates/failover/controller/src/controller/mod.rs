@@ -10,13 +10,14 @@ mod watch;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::poll_fn;
+use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::Poll;
 
 use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
 use quorate_node::Handle;
-use quorate_state::Index;
+use quorate_state::{Format, Index};
 use quorate_topology::{
     Action, ClusterId, Code, Databases, Instance, InstanceKey, Observations, ObserverId, Onsets, Picture, Policy,
     Probed, Refused, Registry, Sighting, Target,
@@ -29,6 +30,9 @@ use crate::messages::{Orders, Report};
 use crate::metrics::Metrics;
 use crate::progress::Moves;
 use crate::settings::Settings;
+
+/// The first format that only releases read which end a primary's wait for a dead replica.
+const FORMAT_OF_SEMI_SYNC: Format = 18;
 
 /// What outlasts a term.
 pub(crate) struct Context {
@@ -61,6 +65,10 @@ struct Inner {
     /// The keys that are published, or the clusters that have some, may have changed.
     key_changes: tokio::sync::watch::Sender<()>,
     moves: Moves,
+    /// The format that was active at the last change.
+    format: AtomicU8,
+    /// The policy while any server may still go back to a release that would leave commits waiting for a dead replica.
+    provisional_policy: Policy,
 }
 
 /// What is lost with the term.
@@ -252,8 +260,10 @@ impl Controller {
         &self.0.moves
     }
 
-    pub(crate) fn policy(&self) -> &Policy {
-        &self.settings().policy
+    /// The policy in force.
+    pub fn policy(&self) -> &Policy {
+        let may_go_back = self.0.format.load(Relaxed) < FORMAT_OF_SEMI_SYNC;
+        if may_go_back { &self.0.provisional_policy } else { &self.settings().policy }
     }
 
     pub(crate) fn metrics(&self) -> &Metrics {

@@ -142,26 +142,19 @@ impl Rebuilding<'_> {
         }
         let of_donor = self.controller.probe(donor).await?.executed.clone();
         let began_ms = self.controller.now_ms();
+        // If this rebuild fails, the end of its maintenance must not put half a copy into service.
+        self.controller.change_with_state(|registry, _, _| registry.note_hidden_differences(key)).await?;
         self.say(format!("copying the data of {donor}")).await?;
         self.copy().await?;
         self.say(format!("waiting for {key} to start with the copy")).await?;
         self.await_copy(&of_donor, began_ms).await?;
         self.follow_primary().await?;
-        self.compare_tables().await?;
+        self.say(format!("catching up, and comparing its tables with those of {donor}")).await?;
+        self.controller.compare_tables(key, donor).await?;
         if delay_s > 0 {
             self.controller.act(key, &Action::Delay(String::new(), delay_s)).await?;
         }
         Ok(())
-    }
-
-    async fn compare_tables(&self) -> Result<(), Error> {
-        let RebuildPlan { key, donor, .. } = self.plan;
-        let is_filtered = self.controller.probe(key).await?.channels.iter().any(|channel| channel.has_filters);
-        if is_filtered {
-            return self.say("its tables are not compared, since it has replication filters".to_owned()).await;
-        }
-        self.say(format!("catching up, and comparing its tables with those of {donor}")).await?;
-        self.controller.compare_tables(key, donor).await
     }
 
     async fn close_and_save(&self) -> Result<(), Error> {

@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use quorate_node::{Handle, View};
 use quorate_protocol::{Caller, Consistency, Proposal, calls};
 use quorate_state::history::Event;
 use quorate_state::{DocumentChange, Index, Operation, Response, State, TxnOperation};
-use quorate_topology::{ClusterId, Kind, Recovery, Refused, Registry};
+use quorate_topology::{ClusterFilter, ClusterId, Kind, Policy, Recovery, Refused, Registry};
 use tokio::sync::{Mutex, Notify, OwnedMutexGuard, oneshot, watch};
 use tokio::time::Instant;
 use tracing::warn;
@@ -36,6 +37,7 @@ impl Controller {
         let clock = (Instant::now(), context.host.wall.now_ms().max(state.clock_ms()));
         let stored = Arc::new(Mutex::new(Some(state.documents_changed())));
         let memory = Memory { registry: Arc::new(read(&state)?), ..Memory::default() }.into();
+        let provisional_policy = Policy { asynchronous: vec![ClusterFilter::all()], ..context.settings.policy.clone() };
         Ok(Self(Arc::new(Inner {
             context,
             term,
@@ -47,6 +49,8 @@ impl Controller {
             progress: Notify::new(),
             key_changes: watch::Sender::new(()),
             moves: Moves::new(term),
+            format: state.format().into(),
+            provisional_policy,
         })))
     }
 
@@ -105,6 +109,7 @@ impl Controller {
     async fn begin_change(&self) -> Result<Draft, Error> {
         let mut stored = self.0.stored.clone().lock_owned().await;
         let state = view(self.node(), Consistency::Default).await?;
+        self.0.format.store(state.format(), Relaxed);
         let since = state.documents_changed();
         if *stored != Some(since) {
             (self.memory().registry, *stored) = (Arc::new(read(&state)?), Some(since));

@@ -143,7 +143,7 @@ impl Controller {
             let lost =
                 |registry: &Registry| registry.recoveries().map(|it| it.lost_transactions).fold(0, u64::saturating_add);
             let lost_before = lost(registry);
-            registry.note_leases(|key| lease::is_held(key, state));
+            registry.note_leases(|key| lease::has_closed(key, state));
             registry.follow(&sightings, self.policy(), now_ms);
             registry.expire(now_ms, self.policy().forget_after_ms);
             registry.abandon_rebuilds(self.0.term);

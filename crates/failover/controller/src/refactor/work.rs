@@ -93,15 +93,12 @@ impl<'a, A: Access> Work<'a, A> {
         Ok(())
     }
 
-    /// Takes a server out of service before its differences from the primary are hidden, unless it is in maintenance.
+    /// Takes a server out of service before its differences from the primary are hidden.
     pub(super) async fn hide_differences(&self, key: &InstanceKey) -> Result<(), Error> {
         self.access.note_hidden_differences(key).await?;
-        if self.picture().registry.server(key).is_some_and(|server| server.maintenance.is_none()) {
-            self.note(format!(
-                "{key} is neither promoted nor published until you rebuild it. If its data is right, begin and end a \
-                 maintenance"
-            ));
-        }
+        self.note(format!(
+            "{key} is neither promoted nor published until you rebuild it. If its rows are right, run accept-data"
+        ));
         Ok(())
     }
 

@@ -100,6 +100,12 @@ pub(crate) fn end_maintenance(editing: &mut Editing, arguments: &Arguments) -> D
     done(format!("Maintenance ended: {key}"), details)
 }
 
+pub(crate) fn accept_data(editing: &mut Editing, arguments: &Arguments) -> Done {
+    let key = arguments.known_server(editing.registry)?;
+    editing.registry.accept_data(&key)?;
+    done(format!("The data of {key} counts as the primary's"), wire::key(&key))
+}
+
 pub(crate) fn set_rule(editing: &mut Editing, arguments: &Arguments) -> Done {
     let key = arguments.known_server(editing.registry)?;
     let name = arguments.text("rule")?;

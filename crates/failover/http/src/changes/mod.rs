@@ -44,7 +44,7 @@ impl Editing<'_> {
 }
 
 pub(crate) async fn edit(controller: &Controller, user: &str, edit: Edit, arguments: &Arguments) -> Outcome {
-    let policy = &controller.settings().policy;
+    let policy = controller.policy();
     let change =
         controller.change(|registry, now_ms| Editing { registry, policy, user, now_ms }.apply(edit, arguments));
     change.await.map_err(refused)
@@ -67,7 +67,7 @@ pub(crate) async fn refactor(controller: &Controller, user: &str, refactoring: R
     let Refactored { servers, lines, failures } =
         controller.refactor(user, refactoring.clone()).await.map_err(refused)?;
     let picture = controller.picture();
-    let policy = &controller.settings().policy;
+    let policy = controller.policy();
     let subject = picture.registry.canonical(refactoring.key());
     let first = servers.first().unwrap_or(subject);
     let verdict = if failures.is_empty() { "is done" } else { "is only partly done" };
@@ -116,7 +116,7 @@ pub(crate) enum Operation {
 impl Operation {
     pub(crate) async fn run(self, controller: &Controller, call: &Call, arguments: &Arguments) -> Outcome {
         note(controller, call, arguments).await?;
-        let instance = |key| wire::instance(key, &controller.picture(), &controller.settings().policy);
+        let instance = |key| wire::instance(key, &controller.picture(), controller.policy());
         match self {
             Self::Discover => {
                 let key = controller.discover(&arguments.server()?).await.map_err(refused)?;
@@ -165,7 +165,7 @@ impl Operation {
         let request = Request { kind, key: key.clone(), candidate, runs_hooks, who: call.user.clone() };
         let recovery = controller.recover(request).await.map_err(refused)?;
         let operation = arguments.operation;
-        let details = wire::recovery(&recovery, &controller.picture(), &controller.settings().policy);
+        let details = wire::recovery(&recovery, &controller.picture(), controller.policy());
         let loss = Some(recovery.lost_transactions).filter(|count| *count > 0);
         let loss = loss.map(|count| format!("; at least {count} transactions are lost")).unwrap_or_default();
         Ok(match (&recovery.failure, &recovery.successor) {

@@ -89,6 +89,7 @@ pub(crate) const ROUTES: &[(&str, Handler)] = &[
     ("begin-maintenance/{server}/{owner}/{reason}/{duration}?", Edit(edits::begin_maintenance)),
     ("end-maintenance/{server}", Edit(edits::end_maintenance)),
     ("end-maintenance/{maintenance}", Edit(edits::end_maintenance)),
+    ("accept-data/{server}", Edit(edits::accept_data)),
     ("begin-downtime/{server}/{owner}/{reason}/{duration}?", Edit(edits::begin_downtime)),
     ("end-downtime/{server}", Edit(edits::end_downtime)),
     ("register-candidate/{server}/{rule}", Edit(edits::set_rule)),

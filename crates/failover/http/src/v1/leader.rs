@@ -38,7 +38,7 @@ async fn read(controller: &Controller, what: Read, places: &Places) -> Result<An
 }
 
 fn render(what: &Read, picture: &Picture, controller: &Controller) -> Result<Value, Failure> {
-    let policy = &controller.settings().policy;
+    let policy = controller.policy();
     Ok(match what {
         Read::Clusters => clusters::list(picture, policy, &controller.onsets()),
         Read::Cluster(alias) => clusters::one(cluster(picture, alias)?, picture, policy, &controller.onsets()),

@@ -4,6 +4,7 @@
 
 mod binlog;
 mod channel;
+mod filters;
 mod group;
 mod labels;
 mod semi_sync;

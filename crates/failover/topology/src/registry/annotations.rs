@@ -92,7 +92,6 @@ impl Registry {
             Some(Hold { owner, reason, .. }) => Err(Refused(format!("{key} is in maintenance by {owner}: {reason}"))),
             None => {
                 server.maintenance = Some(maintenance);
-                server.has_hidden_differences = false;
                 server.was_read_only = false;
                 Ok(())
             }
@@ -102,6 +101,12 @@ impl Registry {
     /// Ends a maintenance, if there is one.
     pub fn end_maintenance(&mut self, key: &InstanceKey) -> Result<(), Refused> {
         self.edit(key, |server| server.maintenance = None)
+    }
+
+    /// Takes an operator's word that a server has the primary's rows, although it has skipped or disowned transactions.
+    pub fn accept_data(&mut self, key: &InstanceKey) -> Result<(), Refused> {
+        let had_differences = self.edit(key, |server| std::mem::take(&mut server.has_hidden_differences))?;
+        had_differences.ok_or_else(|| Refused(format!("{key} is not held back for skipped transactions; see check")))
     }
 
     /// Sets or removes a tag.

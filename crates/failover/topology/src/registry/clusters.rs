@@ -178,11 +178,11 @@ impl Registry {
         });
     }
 
-    /// Notes for which primaries an agent holds a lease.
-    pub fn note_leases(&mut self, is_held: impl Fn(&InstanceKey) -> bool) {
-        let changed = self.clusters().filter(|it| it.has_lease != is_held(&it.primary));
+    /// Notes which primaries are read-only because their lease had run out.
+    pub fn note_leases(&mut self, is_closed: impl Fn(&InstanceKey) -> bool) {
+        let changed = self.clusters().filter(|it| it.is_closed_by_lease != is_closed(&it.primary));
         for id in changed.map(|it| it.id).collect::<Vec<_>>() {
-            self.edit_cluster(id, |cluster| cluster.has_lease = !cluster.has_lease);
+            self.edit_cluster(id, |cluster| cluster.is_closed_by_lease = !cluster.is_closed_by_lease);
         }
     }
 
@@ -260,7 +260,7 @@ impl Registry {
             is_confirmed: false,
             is_left_read_only: false,
             open_since_s: None,
-            has_lease: false,
+            is_closed_by_lease: false,
             alias,
             is_alias_fixed: false,
             declined_alias: None,

@@ -136,12 +136,8 @@ impl Registry {
         }
     }
 
-    /// Notes that a server's rows may be wrong although its GTIDs look right, and so may those of its replicas. In a
-    /// maintenance, the operator answers for that.
+    /// Notes that a server's rows may be wrong although its GTIDs look right, and so may those of its replicas.
     pub fn note_hidden_differences(&mut self, key: &InstanceKey) {
-        if self.server(key).is_none_or(|server| server.maintenance.is_some()) {
-            return;
-        }
         let primary = self.cluster_of(key).map(|cluster| &cluster.primary);
         let others = self.servers().map(|(other, _)| other).filter(|other| Some(*other) != primary);
         let same_cluster = others.filter(|other| self.cluster_of(other).map(|it| &it.primary) == primary);

@@ -89,7 +89,7 @@ pub struct Server {
     /// Whether it was seen as a read-only replica since its last maintenance.
     pub(crate) was_read_only: bool,
     /// Whether it has skipped or disowned transactions, so that its GTIDs look right and its rows may not be. A
-    /// maintenance ends that.
+    /// rebuild ends that, or an operator's word.
     pub(crate) has_hidden_differences: bool,
     /// Whether its GTIDs may stand for different transactions than they do elsewhere.
     pub may_have_diverged: bool,
@@ -190,9 +190,9 @@ pub struct Cluster {
     /// When the process started that was last seen to take the writes. `None` once somebody has made that one read-only.
     #[serde(default)]
     pub(crate) open_since_s: Option<u64>,
-    /// Whether an agent holds a lease for that server. It makes it read-only whenever the lease runs out.
-    #[serde(default)]
-    pub(crate) has_lease: bool,
+    /// Whether the agent with that server's lease has made it read-only, and holds the lease again.
+    #[serde(default, rename = "has_lease")]
+    pub(crate) is_closed_by_lease: bool,
     /// Unique. Without any other, the name of its first primary; so it too outlasts a failover.
     pub alias: String,
     /// Whether an operator has set the alias. Queries and patterns don't change it then.

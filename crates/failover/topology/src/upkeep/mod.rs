@@ -4,6 +4,7 @@
 
 mod fencing;
 mod replication;
+mod roster;
 mod semi_sync;
 
 use crate::analysis::{Code, Finding};

@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 
 use super::Chore;
+use super::roster::Roster;
 use crate::history::History;
 use crate::machine::release_applier;
 use crate::{
-    Action, Cluster, Instance, InstanceKey, Picture, Policy, Protection, Reach, Recovery, Standing, Task, Thread,
-    Verdict,
+    Action, Cluster, Instance, InstanceKey, Picture, Policy, Protection, Recovery, Standing, Task, Thread, Verdict,
 };
 
 /// For how long a replica that is down is disconnected from its primary. One that keeps returning is only cut off from us.
@@ -18,7 +18,7 @@ fn task(key: &InstanceKey, action: Action) -> Task {
 }
 
 /// The replicas of a primary that answer.
-fn replicas<'a>(
+pub(super) fn replicas<'a>(
     key: &InstanceKey,
     picture: &'a Picture,
 ) -> impl Iterator<Item = (&'a InstanceKey, &'a Instance)> + use<'a> {
@@ -75,36 +75,13 @@ fn restore(cluster: &Cluster, picture: &Picture) -> Option<Task> {
 /// this stops no writes.
 fn require(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<Vec<(Chore, Task)>> {
     let primary = picture.current(&cluster.primary).filter(|it| it.semi_sync.is_available)?;
-    let sync = &primary.semi_sync;
-    let needed = sync.wait_count.max(1) as usize;
-    let working: Vec<_> = replicas(&cluster.primary, picture).filter(|(_, it)| it.is_replicating()).collect();
-    // A commit that only the primary's own site has would keep the other sites from taking over.
-    let is_remote =
-        |it: &Instance| it.labels.datacenter != primary.labels.datacenter && !it.labels.datacenter.is_empty();
-    let remote = working.iter().filter(|(key, it)| {
-        is_remote(it)
-            && it.semi_sync.is_replica_active
-            && picture.may_acknowledge(key)
-            && picture.verdict(key) == Verdict::Fine
-    });
-    let needs_local = policy.reach != Reach::Anywhere || remote.count() < needed;
-    let (fit, unfit): (Vec<_>, Vec<_>) =
-        working.into_iter().partition(|(key, it)| picture.may_acknowledge(key) && (needs_local || is_remote(it)));
-    let active = || fit.iter().filter(|(_, it)| it.semi_sync.is_replica_active);
-    let has_enough = active().count() >= needed;
-    let is_due = has_enough || cluster.has_met_requirement || cluster.protection.is_on();
-    let wants_more = !(has_enough && policy.enforces_semi_sync_count);
-    let (spare, unfit): (Vec<_>, Vec<_>) =
-        unfit.into_iter().partition(|(key, _)| !has_enough && picture.is_last_resort(key));
-    let needs_spares = cluster.has_met_requirement && fit.len() < needed;
-    let wanted = fit.iter().chain(spare.iter().filter(|_| needs_spares));
-    let idle = wanted.filter(|(_, it)| !it.semi_sync.is_replica_active && wants_more);
-    let worthless = unfit.iter().filter(|(_, it)| it.semi_sync.is_replica_enabled && is_due);
-    let switches = idle.map(|(key, _)| (key, true)).chain(worthless.map(|(key, _)| (key, false)));
-    let mut chores: Vec<_> =
-        switches.map(|(key, is_on)| (Chore::SemiSync, task(key, Action::SetSemiSyncReplica(is_on)))).collect();
-    let is_ready = || active().filter(|(key, _)| keeps_up(key, &cluster.primary, picture, policy)).count() >= needed;
-    if !sync.is_required() && cluster.protection != Protection::Ending && (cluster.has_met_requirement || is_ready()) {
+    let roster = Roster::of(&cluster.primary, primary, picture, policy);
+    let starts = roster.to_start(cluster, policy).map(|key| task(key, Action::SetSemiSyncReplica(true)));
+    let stops = roster.to_stop(cluster).map(|key| task(key, Action::SetSemiSyncReplica(false)));
+    let mut chores: Vec<_> = starts.chain(stops).map(|task| (Chore::SemiSync, task)).collect();
+    let ready = roster.active().filter(|key| keeps_up(key, &cluster.primary, picture, policy));
+    let may_wait = cluster.has_met_requirement || ready.count() >= roster.needed;
+    if may_wait && !primary.semi_sync.is_required() && cluster.protection != Protection::Ending {
         chores.push((Chore::RequireSemiSync, task(&cluster.primary, Action::RequireSemiSync)));
     }
     Some(chores)
@@ -123,9 +100,10 @@ fn keeps_up(key: &InstanceKey, primary_key: &InstanceKey, picture: &Picture, pol
     } else {
         (primary.binlog.as_ref().is_some_and(|it| channel.received_position >= it.position), stream.moved_ms)
     };
+    let is_recent = |at_ms: Option<u64>| at_ms.is_some_and(|at_ms| seen_ms <= at_ms + span_ms);
     picture.verdict(key) == Verdict::Fine
         && picture.now_ms <= seen_ms + span_ms
-        && (has_all || caught_up_ms.is_some_and(|at_ms| seen_ms <= at_ms + span_ms))
+        && (has_all || (is_recent(caught_up_ms) && is_recent(stream.moved_ms)))
 }
 
 /// What a read-only primary needs before it takes writes. If a restart has turned its semi-synchronous replication off, that

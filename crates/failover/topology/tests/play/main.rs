@@ -66,7 +66,7 @@ impl World {
     fn run(&mut self, words: &[&str], lines: &[&str]) -> Option<String> {
         match words {
             ["new"] => {
-                let every = vec![ClusterFilter::parse("*").unwrap()];
+                let every = vec![ClusterFilter::all()];
                 let policy = Policy {
                     recover_primaries: every.clone(),
                     recover_intermediates: every.clone(),
@@ -122,6 +122,8 @@ impl World {
                 self.registry.begin_maintenance(&key(name), hold).unwrap();
             }
             ["end-maintenance", name] => self.registry.end_maintenance(&key(name)).unwrap(),
+            ["accept-data", name] => return self.registry.accept_data(&key(name)).err().map(|it| format!("{it}\n")),
+            ["closed-by-lease", name] => self.registry.note_leases(|it| *it == key(name)),
             ["review"] => return Some(self.review()),
             ["published"] => return Some(self.published()),
             ["lost"] => {
@@ -175,7 +177,7 @@ impl World {
             ("manual", _) => self.policy.recover_primaries.clear(),
             ("loses", count) => self.policy.loss_max = count.parse().unwrap(),
             ("synchronous", _) => self.policy.asynchronous.clear(),
-            ("asynchronous", _) => self.policy.asynchronous = vec![ClusterFilter::parse("*").unwrap()],
+            ("asynchronous", _) => self.policy.asynchronous = vec![ClusterFilter::all()],
             ("alias", pattern) => self.policy.aliases.push((pattern.parse().unwrap(), "shop".to_owned())),
             ("trusts", pattern) => self.policy.trusted.push(pattern.parse().unwrap()),
             ("lag-max", seconds) => self.policy.promotion_lag_max_s = seconds.parse().ok(),
@@ -186,8 +188,8 @@ impl World {
                 (self.policy.recovers_read_only, self.policy.enforces_semi_sync_count) = (Some(true), true)
             }
             ("delay", seconds) => self.policy.delay_ms = seconds.parse::<u64>().unwrap() * 1_000,
-            ("requires-semi-sync", _) => self.policy.require_semi_sync = vec![ClusterFilter::parse("*").unwrap()],
-            ("rebuilds", _) => self.policy.rebuild_diverged = vec![ClusterFilter::parse("*").unwrap()],
+            ("requires-semi-sync", _) => self.policy.require_semi_sync = vec![ClusterFilter::all()],
+            ("rebuilds", _) => self.policy.rebuild_diverged = vec![ClusterFilter::all()],
             ("failing-hook", kind) => self.failing_hook = kind.to_owned(),
             _ => panic!("{word}"),
         }

@@ -31,6 +31,7 @@ pub const RELOADED: &[&str] = &[
     "failover.database.replication_password",
     "failover.database.replication_user",
     "failover.database.user",
+    "failover.routes",
     "http_config.allow_write_http_from",
     "http_config.allowed_origins",
     "http_config.block_endpoints",

@@ -67,8 +67,8 @@ impl Port {
         Listener::bind_tcp(address).map(Self)
     }
 
-    /// Serves on one thread until it is dropped, which resets its connections.
-    pub async fn serve(self, targets: watch::Receiver<Targets>, shared: Shared) {
+    /// Serves on one thread until the future is dropped, which resets its connections.
+    pub async fn serve(&self, targets: watch::Receiver<Targets>, shared: Shared) {
         let dialer = Dialer::new(targets.clone());
         let route =
             Arc::new(Route { shared, targets, dialer, log: LogThrottle::new(LOG_INTERVAL), since: Instant::now() });
@@ -101,6 +101,22 @@ struct Route {
     since: Instant,
 }
 
+/// Counts a connection, also if its task is aborted.
+struct Counted<'a>(&'a Gauge);
+
+impl<'a> Counted<'a> {
+    fn new(connections: &'a Gauge) -> Self {
+        connections.set(connections.value() + 1.0);
+        Self(connections)
+    }
+}
+
+impl Drop for Counted<'_> {
+    fn drop(&mut self) {
+        self.0.set(self.0.value() - 1.0);
+    }
+}
+
 impl Route {
     fn admit(self: &Arc<Self>, client: Stream, connections: &mut JoinSet<()>) {
         let Ok(permit) = self.shared.permits.clone().try_acquire_owned() else {
@@ -110,12 +126,10 @@ impl Route {
     }
 
     async fn serve(self: Arc<Self>, client: Stream, _permit: OwnedSemaphorePermit) {
-        let connections = &self.shared.connections;
-        connections.set(connections.value() + 1.0);
+        let _counted = Counted::new(&self.shared.connections);
         if let Err(error) = self.forward(client).await {
             tracing::debug!(route = self.shared.name, %error, "a connection ended");
         }
-        connections.set(connections.value() - 1.0);
     }
 
     async fn forward(&self, mut client: Stream) -> io::Result<()> {

@@ -28,7 +28,8 @@ impl Rig {
             refused: registry.counter("refused"),
         };
         let mut task = JoinSet::new();
-        task.spawn(port.serve(targets.subscribe(), shared));
+        let watched = targets.subscribe();
+        task.spawn(async move { port.serve(watched, shared).await });
         let rig = Self { address, targets, connections, _task: task };
         rig.lead_to(servers);
         rig

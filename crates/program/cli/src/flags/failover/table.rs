@@ -213,6 +213,7 @@ pub(crate) const FAILOVER_COMMANDS: &[FailoverCommand] = &[
     row("begin-maintenance", Post, "begin-maintenance/{i}/{owner}/{reason}/{duration}", Keys,
         "Suspends the analysis of a server"),
     row("end-maintenance", Post, "end-maintenance/{i}", Keys, "Ends a server's maintenance"),
+    row("accept-data", Post, "accept-data/{i}", Keys, "Readmits a server that has skipped transactions"),
     row("register-candidate", Post, "register-candidate/{i}/{promotion-rule}", Keys, "Sets a server's promotion rule"),
     row("register-hostname-unresolve", Post, "register-hostname-unresolve/{i}/{hostname}", Keys,
         "Sets the name that a server's replicas use for it"),

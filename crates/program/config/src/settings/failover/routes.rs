@@ -11,7 +11,7 @@ use crate::network::parse_ip;
 const KEY: &str = "routes";
 
 /// The ports of one database cluster. It has at least one.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RouteSettings {
     /// The service under which the cluster is published.
     pub service: String,

@@ -142,7 +142,8 @@ fn finding() -> Value {
     let codes =
         "orchestrator's name for it, or one of these. `NoWrites`: the cluster takes no writes. `RecoveryBlocked`: a
         recovery is due, but does not begin. `Unacknowledged`: nobody has acknowledged a recovery. `NotReplicating`: a
-        replica's thread does not run. `Lagging`: it lags by more than `lag_max` beyond its delay.";
+        replica's thread does not run. `Lagging`: it lags by more than `lag_max` beyond its delay. `NoFailover`: the
+        primary would not be replaced if it died. `WritableReplica`: a replica takes writes beside it.";
     object(
         "DatabaseFinding",
         "One thing that is wrong.",
