@@ -176,7 +176,7 @@ def clients(do: Driver, primary: Database, one: Database, _: Database) -> None:
     wait(lambda: not runs(), "the read ends")
     do(primary, "KillClients")
     assert not is_alive(idle) and one.follows(primary)
-    assert do(primary, "ReviewPrivileges") == do(primary, "TryFollowing", one) == []
+    assert do(primary, "ReviewRequirements") == do(primary, "TryFollowing", one) == []
     one.run("SET sql_log_bin = 0", "REVOKE ALL, GRANT OPTION FROM repl@'%'")
     assert "denied" in do.ask(primary, "TryFollowing", one)["Err"] and primary.read("SHOW SLAVE STATUS") == []
 

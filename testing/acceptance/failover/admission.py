@@ -4,10 +4,11 @@ import contextlib
 import json
 import time
 
+import manual
 import pymysql
 from commands import Operator
 from databases import IS_MARIADB, IS_MYSQL_8, LAX, Database, wait
-from pitfalls import errant
+from pitfalls import errant, take_over
 from rebuilds import begin
 from reports import die_in_a_transaction, stop_writing
 from stage import ALIAS, Stage, scenario
@@ -83,6 +84,57 @@ def server_id_of_the_primary(stage: Stage, primary: Database, middle: Database, 
     is_out(stage, last)
 
 
+@scenario(applies=IS_MARIADB)
+def filter_is_set_for_a_while(stage: Stage, _: Database, replica: Database, __: Database) -> None:
+    stage.begin()
+    replica.run("STOP SLAVE", "SET GLOBAL replicate_wild_ignore_table = 'test.%'", "START SLAVE")
+    wait(lambda: replica.port not in stage.dig("replica"), "the filter is noticed")
+    replica.run("STOP SLAVE", "SET GLOBAL replicate_wild_ignore_table = ''", "START SLAVE")
+    check_says(stage, "accept-data")
+    is_out(stage, replica)
+
+
+@scenario("--replicate-do-db=test")
+def all_servers_have_a_filter(stage: Stage, primary: Database, *_: Database) -> None:
+    """It doesn't apply to the primary's own writes, so a failover would lose those that it leaves out."""
+    start_without_waiting(stage)
+    check_says(stage, "allow_filters")
+    wait(lambda: stage.dig("replica") == {primary.port} and stage.metric("clusters_without_failover") == 1, "no replica has a role")
+
+
+@scenario(applies=IS_MARIADB)
+def replica_skips_marked_events(stage: Stage, _: Database, replica: Database, __: Database) -> None:
+    stage.begin()
+    replica.run("STOP SLAVE", "SET GLOBAL replicate_events_marked_for_skip = FILTER_ON_SLAVE", "START SLAVE")
+    wait(lambda: replica.follows(stage.databases[0]), "it replicates again")
+    stage.api("POST", f"refresh/{replica.name}/{replica.port}")
+    is_out(stage, replica)
+
+
+def start_without_waiting(stage: Stage, pattern: str = "db[0-9]") -> None:
+    """Starts Quorate for a cluster that will not be protected."""
+    (stage.directory / "config/manual.hcl").write_text(manual.example("hcl", "seeds").replace("db[0-9]", pattern))
+    stage.start_nodes()
+
+
+@scenario()
+def unexpected_replicas(stage: Stage, primary: Database, first: Database, second: Database) -> None:
+    """They get a role only when an operator has named them."""
+    start_without_waiting(stage, primary.name)
+    check_says(stage, "trusted_hosts")
+    wait(lambda: stage.dig("replica") == {primary.port} and stage.metric("clusters_without_failover") == 1, "they have none")
+    Operator(stage)(f"discover -i {second}")
+    wait(lambda: stage.dig("replica") == {second.port}, "that one is published")
+    is_out(stage, first)
+
+
+@scenario()
+def filter_of_clusters_is_mistyped(stage: Stage, *_: Database) -> None:
+    stage.begin(require_semi_sync=["alias=shpo"])
+    wait(lambda: "alias=shpo" in str(stage.leader().get("/v1/operator/doctor")), "the doctor says so")
+    assert stage.metric("clusters_without_failover") == 1
+
+
 @scenario()
 def privileges_are_flushed_everywhere(stage: Stage, old: Database, *replicas: Database) -> None:
     stage.begin()
@@ -114,6 +166,33 @@ def replication_password_is_checked(stage: Stage, *_: Database) -> None:
     check_says(stage, "choose a shorter one")
 
 
+@scenario()
+def replication_password_changes(stage: Stage, old: Database, *replicas: Database) -> None:
+    """No channel is changed by hand. One replica reconnects before the failover, and the old primary returns after it."""
+    stage.begin(require_semi_sync=["*"])
+    old.run("ALTER USER repl IDENTIFIED BY 'changed'")
+    reload_with(stage, replication_password="changed")
+    replicas[0].run("STOP SLAVE IO_THREAD", "START SLAVE IO_THREAD")
+    wait(lambda: "renew-password" in str(stage.api("GET", "audit")) and replicas[0].follows(old), "it gets the new password")
+    take_over(stage, replicas[0])
+    stage.count(replicas[0])
+
+
+@scenario(servers=2)
+def replica_dies_while_our_password_is_old(stage: Stage, primary: Database, replica: Database) -> None:
+    stage.begin()
+    wait_for_spare_connections(primary)
+    primary.run("ALTER USER quorate IDENTIFIED BY 'changed'")
+    check_says(stage, "unless a problem below prevents that")
+    replica.kill()
+    stage.writers.first_row(time.monotonic())
+
+
+def wait_for_spare_connections(primary: Database) -> None:
+    """Each of its two observers has one, besides that for probes and one for heartbeats."""
+    wait(lambda: sum(it["User"] == "quorate" for it in primary.read("SHOW PROCESSLIST")) > 4, "connections are spare")
+
+
 def reload_with(stage: Stage, **database) -> None:
     file = stage.directory / "config/more.json"
     settings = json.loads(file.read_text())
@@ -140,7 +219,8 @@ def password_changes(stage: Stage, old: Database, *replicas: Database) -> None:
     wait(lambda: stage.metric("clusters_without_failover") == 1, "the metric is 1")
     stage.writers.first_row(time.monotonic() + 3)
     assert "takes no writes" not in Operator(stage).attempt("check").stdout
-    assert stage.dig("replica") == {it.port for it in replicas}
+    # One that has refused for a few seconds while the other still answered has lost its readers to that one.
+    assert set() < stage.dig("replica") <= {it.port for it in replicas}
     reload_with(stage, accounts=[{"pattern": "^db", "password": "changed"}])
     wait(lambda: stage.known() == 3 and stage.metric("clusters_without_failover") == 0, "the probes succeed")
     stage.count(stage.kill(old))

@@ -43,6 +43,7 @@ OPTIONS = [
     "--user=root", "--skip-name-resolve", "--log-bin=bin",
     "--relay-log=relay", "--binlog-format=ROW", "--log-slave-updates", "--sync-binlog=0",
     "--innodb-flush-log-at-trx-commit=2", "--innodb-buffer-pool-size=32M", "--innodb-use-native-aio=0",
+    "--group-concat-max-len=16M",
 ]  # fmt: skip
 SMALL_LOG = "--innodb-redo-log-capacity=8M" if IS_MYSQL_8 else "--innodb-log-file-size=8M"
 if IS_MARIADB:
@@ -235,7 +236,8 @@ class Database:
 
     def ids(self) -> set[int]:
         """The rows that it has."""
-        return {row["id"] for row in self.read("SELECT id FROM test.t")}
+        # In one value, since the client takes long for each row.
+        return set(map(int, (self.value("SELECT GROUP_CONCAT(id SEPARATOR ' ') FROM test.t") or "").split()))
 
     def is_writable(self) -> bool:
         """Whether applications may write."""

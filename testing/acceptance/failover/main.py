@@ -34,6 +34,7 @@ import reports  # noqa: F401
 import restarts  # noqa: F401
 import routes  # noqa: F401
 import scenarios  # noqa: F401
+import waiting  # noqa: F401
 from databases import IS_MARIADB, install_mysql, make_template, topology
 from lib import network
 from server import ACCEPTANCE, DIE_WITH_PARENT, ServerError, exit_on_sigterm

@@ -105,14 +105,13 @@ def delayed_replica_just_ahead(stage: Stage, old: Database, new: Database, delay
 
 @scenario()
 def check_tests_what_it_relies_on(stage: Stage, primary: Database, replica: Database, _: Database) -> None:
-    """Semi-synchronous replication that has lapsed, a hook that can't be started, and MariaDB's `init_rpl_role`."""
+    """Semi-synchronous replication that has lapsed, and a hook that can't be started."""
     make_semi_sync(primary, replica, timeout_ms=100)
     stage.begin(hooks={"fence": [{"args": ["/no/such/program"]}]}, **ASYNCHRONOUS)
     replica.run("STOP SLAVE")
     report = lambda: Operator(stage).attempt("check")
     checked = wait(lambda: "has lapsed" in (it := report()).stdout and it, "check notices")
     assert checked.returncode == 1 and "/no/such/program" in checked.stdout, checked
-    assert ("init_rpl_role" in checked.stdout) == IS_MARIADB, checked
 
 
 @scenario()

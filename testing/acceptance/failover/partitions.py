@@ -28,15 +28,15 @@ def quorate_cut_off(stage: Stage, primary: Database, *_: Database) -> None:
     stage.count(primary)
 
 
-def hold_lease(stage: Stage, database: Database, password: str = "secret") -> None:
+def hold_lease(stage: Stage, database: Database, password: str = "secret", name: str = "") -> None:
     """Starts an agent beside it."""
-    file = stage.directory / "lease.hcl"
-    file.write_text(manual.example("hcl", "lease").replace("secret", password))
+    file, name = stage.directory / "lease.hcl", name or database.key
+    file.write_text(manual.example("hcl", "lease").replace("secret", password).replace("db1:3306", name))
     arguments = [*client_arguments([node.host for node in stage.nodes]), f"-config-file={file}"]
     agent = Agent(database.host, stage.directory, arguments)
     stage.agents.append(agent)
     agent.start()
-    wait(lambda: (stage.living().get(f"/v1/kv/quorate/leases/{database}") or [{}])[0].get("Session"), "the lease is held")
+    wait(lambda: (stage.living().get(f"/v1/kv/quorate/leases/{name}") or [{}])[0].get("Session"), "the lease is held")
 
 
 def loses_lease(stage: Stage, old: Database) -> Database:
@@ -78,6 +78,14 @@ def lease_runs_out_without_quorum(stage: Stage, primary: Database, *_: Database)
     deadline = time.monotonic() + QUIET_SECONDS
     wait(lambda: primary.is_writable() or time.monotonic() > deadline, "Quorate has had its time")
     assert not primary.is_writable()
+
+
+@scenario()
+def lease_has_an_unknown_name(stage: Stage, primary: Database, *_: Database) -> None:
+    """No recovery would wait for it."""
+    stage.begin()
+    hold_lease(stage, primary, name=f"{primary.address}:{primary.port}")
+    assert "fences no known server" in str(stage.api("GET", "check"))
 
 
 @scenario()

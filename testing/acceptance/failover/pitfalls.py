@@ -224,8 +224,8 @@ def replica_locked_out(stage: Stage, old: Database, replica: Database, other: Da
 
 @scenario("--binlog-do-db=test", "--replicate-wild-do-table=test.%")
 def only_one_database(stage: Stage, primary: Database, *replicas: Database) -> None:
-    """Heartbeats stop no replica, and the same filters everywhere prevent no failover."""
-    stage.begin()
+    """Heartbeats stop no replica, and the same filters everywhere prevent no failover if they are allowed."""
+    stage.begin(allow_filters=["*"])
     wait(lambda: primary.read("SHOW DATABASES LIKE 'quorate'") and primary.read("SHOW TABLES FROM quorate"), "a heartbeat")
     Operator(stage).leaves(dict.fromkeys(replicas, primary))
     wait(lambda: findings(stage) == [], "nothing is wrong")

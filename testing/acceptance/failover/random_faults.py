@@ -13,7 +13,7 @@ import os
 import random
 
 import local_ports
-from databases import IS_MARIADB, worded
+from databases import worded
 from pool import Pool, by_key, by_name
 from stage import SCENARIOS, Scenario, Stage
 from trial import Trial
@@ -32,7 +32,7 @@ def set_up(stage: Stage, extra: str | None) -> None:
     primary, middle, *_, last = stage.databases
     for database in stage.databases:
         database.back_up()
-        database.options += ("--read-only", *["--init-rpl-role=SLAVE"] * IS_MARIADB)
+        database.options += ("--read-only",)
     if extra == "chained replica":
         last.follow(middle)
     if extra == "delayed replica":

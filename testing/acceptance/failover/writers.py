@@ -1,5 +1,6 @@
 """An application that writes to every database server that lets it, and records each row that was acknowledged."""
 
+import bisect
 import itertools
 import threading
 import time
@@ -54,7 +55,9 @@ class Writers:
 
     def first_row(self, since: float, but: Database | None = None) -> Row:
         """Waits for a write that was sent after `since` to be acknowledged, by any server but one."""
-        rows = lambda: (row for row in self.rows if row.sent > since and row.database is not but)  # noqa: E731
+        # They are in the order of their acknowledgements, give or take a thread's delay.
+        start = bisect.bisect(self.rows, since - SECONDS_MAX, key=lambda row: row.acknowledged)
+        rows = lambda: (row for row in self.rows[start:] if row.sent > since and row.database is not but)  # noqa: E731
         return wait(lambda: next(rows(), None), "a write is acknowledged")
 
     def primaries(self) -> list[Database]:

@@ -18,7 +18,7 @@ use quorate_protocol::{Caller, Consistency, LEASE_PREFIX, Proposal, Query, calls
 use quorate_state::{
     KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionId, SessionReference, State,
 };
-use quorate_topology::{Action, Databases, Heartbeat, InstanceKey, Symptom};
+use quorate_topology::{Action, Databases, Heartbeat, InstanceKey, Registry, Symptom};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{error, info, warn};
@@ -275,6 +275,16 @@ pub(crate) async fn problem(node: &Handle, database: &InstanceKey) -> Result<Opt
         }
         _ => None,
     })
+}
+
+/// A line for each lease that no recovery would wait for, since it has a name that no server goes by.
+pub(crate) fn of_unknown_servers(state: &State, registry: &Registry) -> Vec<String> {
+    let held = state.keys_under(LEASE_PREFIX.as_bytes()).filter(|(_, entry)| entry.session.is_some());
+    let names = held.map(|(key, _)| String::from_utf8_lossy(&key.as_bytes()[LEASE_PREFIX.len()..]));
+    let is_known = |key: InstanceKey| registry.server(&key).is_some_and(|server| server.same_as.is_none());
+    let unknown = names.filter(|name| !name.parse().is_ok_and(is_known));
+    let line = |name| format!("the lease of {name:?} fences no known server. Remedy: use the name that topology shows");
+    unknown.map(line).collect()
 }
 
 /// Whether an agent has made a database read-only for want of its lease, and holds that again.

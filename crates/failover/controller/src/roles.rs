@@ -20,6 +20,8 @@ use crate::publish::{self, PRIMARY, REPLICA, SWITCHING};
 const BACKOFF: Backoff = Backoff::from_millis(50, 1_000);
 /// How long one query waits for a change.
 const WAIT: Duration = Duration::from_secs(60);
+/// The same while no primary is known. A query that waits doesn't notice that the agent has got a better token.
+const WAIT_UNPUBLISHED: Duration = Duration::from_secs(2);
 
 /// A database server's address or host name, and its port.
 pub type Address = (String, u16);
@@ -62,7 +64,8 @@ pub async fn follow_roles(
     let mut known: Option<Roles> = None;
     let mut warning = None;
     loop {
-        let wait = follower.seen().map(|seen| Wait { seen, at_most: WAIT });
+        let at_most = if warning.is_some() { WAIT_UNPUBLISHED } else { WAIT };
+        let wait = follower.seen().map(|seen| Wait { seen, at_most });
         let mut answered = ask(node, &query, Consistency::Default, wait).await;
         let index = answered.as_ref().ok().map(|it| it.answer.index.max(1));
         // Without a quorum, an agent that has just started takes any server's word. Later that could be a step back.

@@ -39,16 +39,16 @@ pub(crate) async fn run(controller: &Controller, arguments: &Arguments) -> Outco
 async fn review(cluster: &Cluster, picture: &Picture, controller: &Controller) -> Report {
     let Review { outage, successor, would_fail_over, is_unfenced, mut problems, mut risks } =
         quorate_topology::review(cluster, picture, controller.policy());
-    problems.extend(controller.missing_hooks());
+    problems.extend(controller.shared_problems());
     for (key, _) in picture.registry.servers_of(cluster.id) {
         problems.extend(controller.lease_problem(key).await);
         let reviews = match picture.verdict(key) {
             // Failed logins may lock the account, so only the server that a takeover would choose is tried.
             _ if *key == *successor.as_ref().unwrap_or(&cluster.primary) && picture.current(key).is_some() => {
-                &[Action::ReviewPrivileges, Action::ReviewReplicationAccount, Action::ReviewSettings][..]
+                &[Action::ReviewRequirements, Action::ReviewReplicationAccount, Action::ReviewSettings][..]
             }
-            _ if picture.current(key).is_some() => &[Action::ReviewPrivileges, Action::ReviewSettings],
-            Verdict::Suspected(Symptom::Refusing, _) => &[Action::ReviewPrivileges],
+            _ if picture.current(key).is_some() => &[Action::ReviewRequirements, Action::ReviewSettings],
+            Verdict::Suspected(Symptom::Refusing, _) => &[Action::ReviewRequirements],
             _ => &[],
         };
         for action in reviews {

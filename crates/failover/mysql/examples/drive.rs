@@ -82,7 +82,7 @@ fn action(words: &[&str]) -> Result<Action, Box<dyn Error>> {
         "KillClients" => Action::KillClients,
         "Kill" => Action::Kill(first.parse()?),
         "TryFollowing" => Action::TryFollowing(first.parse()?, [].into()),
-        "ReviewPrivileges" => Action::ReviewPrivileges,
+        "ReviewRequirements" => Action::ReviewRequirements,
         "Fence" => Action::Fence { grace_ms: first.parse()? },
         "SetSemiSyncSource" => Action::SetSemiSyncSource(first.parse()?),
         "SetSemiSyncReplica" => Action::SetSemiSyncReplica(first.parse()?),

@@ -7,7 +7,7 @@ use quorate_base::panics::OrAbort as _;
 use quorate_topology::InstanceKey;
 use regex::Regex;
 
-use crate::{Settings, TlsMode};
+use crate::Settings;
 
 /// How many untrusted names are remembered at least. That is far more than are probed while one action runs.
 const UNTRUSTED_MAX: usize = 100_000;
@@ -16,8 +16,6 @@ pub(crate) struct Credentials {
     variants: Mutex<Variants>,
     /// A name stays here after its probes end. Otherwise an action under way could be tricked.
     untrusted: Mutex<Untrusted>,
-    /// Whether each server proves its name with a certificate.
-    are_servers_verified: bool,
 }
 
 /// Each probe and each action names its server again, so only names that are long out of use are dropped.
@@ -47,11 +45,7 @@ impl Variants {
 
 impl Credentials {
     pub(crate) fn new(settings: &Settings) -> Self {
-        Self {
-            variants: Variants::of(settings.clone()).into(),
-            untrusted: Mutex::default(),
-            are_servers_verified: settings.tls.mode == TlsMode::Verified,
-        }
+        Self { variants: Variants::of(settings.clone()).into(), untrusted: Mutex::default() }
     }
 
     /// The settings with this server's accounts.
@@ -70,7 +64,7 @@ impl Credentials {
 
     pub(crate) fn is_trusted(&self, key: &InstanceKey) -> bool {
         let untrusted = self.untrusted.lock().or_abort();
-        self.are_servers_verified || !(untrusted.recent.contains(key) || untrusted.older.contains(key))
+        !(untrusted.recent.contains(key) || untrusted.older.contains(key))
     }
 
     pub(crate) fn set_untrusted(&self, key: &InstanceKey, is_untrusted: bool) {

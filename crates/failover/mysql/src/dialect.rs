@@ -24,10 +24,11 @@ pub(crate) const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name LI
     'super_read_only', 'log_bin', 'binlog_format', 'binlog_row_image', 'log_slave_updates', 'log_replica_updates', \
     'gtid_mode', 'slave_parallel_workers', 'replica_parallel_workers', 'group_replication_group_name', \
     'group_replication_single_primary_mode', 'event_scheduler', 'tx_read_only', 'transaction_read_only', \
-    'offline_mode', 'max_connections', 'gtid_strict_mode', 'wsrep_on', 'wsrep_gtid_mode') OR Variable_name LIKE 'replicate%db' OR Variable_name LIKE 'replicate%table'";
+    'offline_mode', 'max_connections', 'gtid_strict_mode', 'wsrep_on', 'wsrep_gtid_mode', \
+    'replicate_events_marked_for_skip') OR Variable_name LIKE 'replicate%db' OR Variable_name LIKE 'replicate%table'";
 pub(crate) const STATUS: &str = "SHOW GLOBAL STATUS WHERE Variable_name LIKE 'Rpl_semi_sync%status' OR Variable_name \
     LIKE 'Rpl_semi_sync%clients' OR Variable_name LIKE 'Rpl_semi_sync%wait_sessions' \
-    OR Variable_name LIKE 'Rpl_semi_sync%yes_tx' \
+    OR Variable_name LIKE 'Rpl_semi_sync%tx' \
     OR Variable_name IN ('Uptime', 'Threads_connected', 'group_replication_primary_member', \
     'wsrep_cluster_size', 'wsrep_cluster_state_uuid', 'wsrep_ready')";
 /// MySQL's heartbeats, which MariaDB shows with the channel, and the options that it shows nowhere else.

@@ -136,7 +136,12 @@ impl Databases for Mysql {
     }
 
     fn act<'a>(&'a self, key: &'a InstanceKey, action: &'a Action) -> Call<'a, Result<Vec<String>, ActionError>> {
-        let reserved = self.reserves_connection.then(|| self.kept(key).lock().or_abort().connection.take()).flatten();
+        let is_release = matches!(action, Action::SetSemiSyncSource(false) | Action::ReleaseCommits);
+        let reserved = self.servers.lock().or_abort().get(key).and_then(|kept| {
+            let mut kept = kept.lock().or_abort();
+            let is_needed = self.reserves_connection || (is_release && kept.has_waiting_commits);
+            kept.connection.take_if(|_| is_needed)
+        });
         let settings = self.connector.credentials.settings_for(key);
         Box::pin(async move { actions::perform(&settings, &self.connector, reserved, key, action).await })
     }

@@ -60,7 +60,7 @@ const OPTIONS: [(&str, Kind, &str, &str); 26] = [
 ];
 
 /// The filters, by their names as columns, as variables, and in `performance_schema`.
-const FILTERS: [&str; 9] = [
+const FILTERS: [&str; 10] = [
     "replicate_do_db",
     "replicate_ignore_db",
     "replicate_do_table",
@@ -70,7 +70,10 @@ const FILTERS: [&str; 9] = [
     "replicate_do_domain_ids",
     "replicate_ignore_domain_ids",
     "replicate_rewrite_db",
+    MARKED_EVENTS,
 ];
+/// With this variable of MariaDB, any client can keep its writes from a replica.
+pub(crate) const MARKED_EVENTS: &str = "replicate_events_marked_for_skip";
 
 /// The options in a channel's status, and in what `performance_schema` adds to that.
 pub(crate) fn read(status: Row, more: Row) -> ChannelOptions {
@@ -109,13 +112,18 @@ pub(crate) fn id_list(list: &str, mark: Option<u32>) -> String {
     format!("({})", own.chain(mark).map(|id| id.to_string()).collect::<Vec<_>>().join(", "))
 }
 
+pub(crate) fn has_mark(list: &str) -> bool {
+    ids(list).any(|id| MARKS.iter().any(|(mark, _)| *mark == id))
+}
+
 pub(crate) fn ids(list: &str) -> impl Iterator<Item = u32> {
     list.split(',').filter_map(|id| id.trim().parse().ok())
 }
 
 /// A text that is equal for equal filters, and empty for none. `rules` gives the list for each kind of filter.
 pub(crate) fn filters<'a>(rules: impl Fn(&str) -> &'a str) -> String {
-    let kinds = FILTERS.into_iter().filter(|name| !rules(name).is_empty()).map(|name| {
+    let is_set = |name: &&str| !rules(name).is_empty() && (*name, rules(name)) != (MARKED_EVENTS, "REPLICATE");
+    let kinds = FILTERS.into_iter().filter(is_set).map(|name| {
         let mut list: Vec<&str> = rules(name).split(',').map(str::trim).collect();
         list.sort_unstable();
         format!("{name}={}", list.join(","))

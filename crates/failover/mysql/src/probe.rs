@@ -25,11 +25,18 @@ use crate::{Settings, labels, start};
 
 /// How long a thread that has been given work may take to wake up and show it.
 const WAKING: Duration = Duration::from_millis(50);
+/// How often the spare connection is replaced, so that no idle timeout ends it.
+const SPARE_AGE_MAX: Duration = Duration::from_secs(60);
 
 /// What is kept about a server between probes. A probe takes the connection out, so probes don't wait for each other.
 #[derive(Default)]
 pub(crate) struct Kept {
     pub(crate) connection: Option<Connection>,
+    /// An idle connection to a primary whose commits wait without a timeout, and since when. They can block the other
+    /// connection, and use up all that the server allows.
+    spare: Option<(Instant, Connection)>,
+    /// Whether the last probe has found commits that wait for a replica.
+    pub(crate) has_waiting_commits: bool,
     /// Whether the last probe has left a statement behind that did not return.
     was_hung: bool,
     /// Whether it has found commits waiting for a replica, and the binary log locked by them.
@@ -41,6 +48,13 @@ pub(crate) struct Kept {
     labels: Labels,
     pub(crate) details: Details,
     beats: Beats,
+}
+
+impl Kept {
+    /// The ids of its connections.
+    fn ids(&self) -> Vec<u64> {
+        self.connection.iter().chain(self.spare.as_ref().map(|(_, spare)| spare)).map(|it| it.id).collect()
+    }
 }
 
 /// What a probe works with.
@@ -97,6 +111,7 @@ impl Probe<'_> {
         let timeout = self.settings.probe_timeout;
         let deadline = Instant::now() + timeout;
         let verdict = Verdict(Mutex::new(Symptom::Untried));
+        let old_ids = self.kept().ids();
         let result = timeout_at(deadline, self.attempts(&verdict)).await;
         let result = result.unwrap_or_else(|_| Err(verdict.failure(timeout)));
         self.kept().was_hung = result.as_ref().is_err_and(|it| matches!(it.symptom, Symptom::Hung | Symptom::DiskFull));
@@ -106,16 +121,35 @@ impl Probe<'_> {
         instance.labels = self.kept().labels.clone();
         instance.addresses = connection.addresses.clone();
         let mut connection = self.read_extras(connection, &answers, &mut instance, binlog, deadline).await;
-        // Actions and operators need the reserved connection.
-        if let Some(reserved) = connection.take_if(|_| answers.spare_connections() < 0 && !self.reserves_connection) {
+        let has_waiting_commits = instance.semi_sync.is_required() && instance.semi_sync.waiting > 0;
+        // Actions and operators need the reserved connection, and a new one may be that.
+        let is_needed = |it: &Connection| self.reserves_connection || (has_waiting_commits && old_ids.contains(&it.id));
+        if let Some(reserved) = connection.take_if(|it| answers.spare_connections() < 0 && !is_needed(it)) {
             reserved.close().await;
         }
+        if answers.spare_connections() > 0 && !has_waiting_commits && !self.reserves_connection {
+            let _ = timeout_at(deadline, self.renew_spare(&mut connection, &instance)).await;
+        }
         let mut kept = self.kept();
+        kept.has_waiting_commits = has_waiting_commits;
         kept.details.add_to(&mut instance);
         kept.connection = connection;
         kept.labels = instance.labels.clone();
         kept.was_held = binlog == Binlog::Skip;
         Ok(instance)
+    }
+
+    /// Sets this connection aside if a spare one is due. The next probe makes a new one.
+    async fn renew_spare(&self, connection: &mut Option<Connection>, instance: &Instance) {
+        let is_wanted = instance.semi_sync.is_required() && !instance.is_read_only;
+        let old = self.kept().spare.take_if(|(since, _)| !is_wanted || since.elapsed() > SPARE_AGE_MAX);
+        if let Some((_, old)) = old {
+            old.close().await;
+        }
+        let mut kept = self.kept();
+        if is_wanted && kept.spare.is_none() {
+            kept.spare = connection.take().map(|it| (Instant::now(), it));
+        }
     }
 
     /// Reads what a probe can do without: the server's start, its labels and its details. Returns the connection if it is
@@ -155,7 +189,13 @@ impl Probe<'_> {
             let mut kept = self.kept();
             (kept.connection.take(), kept.was_hung, kept.was_held)
         };
-        let Some(mut connection) = connection else { return self.attempt_anew(verdict, was_hung).await };
+        let Some(mut connection) = connection else {
+            return match self.attempt_anew(verdict, was_hung).await {
+                // Commits must be released even if our password has changed. The reviews report that.
+                Err(failure) if failure.symptom == Symptom::Refusing => self.attempt_with_spare().await.ok_or(failure),
+                result => result,
+            };
+        };
         let mut first = pin!(async {
             let list = if was_held { connection.sessions().await? } else { Rows::default() };
             self.read(connection, &list).await
@@ -166,9 +206,16 @@ impl Probe<'_> {
             Ok(Err(_)) => self.attempt_anew(verdict, false).await,
             Err(_) => tokio::select! {
                 Ok(reading) = first => Ok(reading),
+                Some(reading) = self.attempt_with_spare() => Ok(reading),
                 second = self.attempt_anew(verdict, false) => second,
             },
         }
+    }
+
+    async fn attempt_with_spare(&self) -> Option<Reading> {
+        let (_, mut connection) = self.kept().spare.take()?;
+        let list = connection.sessions().await.ok()?;
+        self.read(connection, &list).await.ok()
     }
 
     async fn attempt_anew(&self, verdict: &Verdict, was_hung: bool) -> Result<Reading, Failure> {

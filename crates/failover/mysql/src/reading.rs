@@ -218,7 +218,9 @@ impl Answers {
         let period_s = heartbeats.number::<f64>(either("replica_heartbeat_period", "heartbeat_interval"));
         let detached = |host| InstanceKey::new(host, row.number("source_port")?).ok();
         let received = gtids(row, either("gtid_io_pos", "retrieved_gtid_set"))?;
-        let filters = options::filters(|name| row.get(name));
+        let filters = options::filters(|name| {
+            if name == options::MARKED_EVENTS { self.variables.first() } else { row }.get(name)
+        });
         let mut channel = Channel {
             source: key(row, "source_host", "source_port"),
             detached_from: row.get("source_host").strip_prefix("//").and_then(detached),
@@ -302,6 +304,7 @@ impl Answers {
             clients: status.number("rpl_semi_sync_source_clients").unwrap_or(0),
             waiting: status.number("rpl_semi_sync_source_wait_sessions").unwrap_or(0),
             acknowledged: status.number("rpl_semi_sync_source_yes_tx").unwrap_or(0),
+            unacknowledged: status.number("rpl_semi_sync_source_no_tx").unwrap_or(0),
             is_replica_enabled: variables.is_on("rpl_semi_sync_replica_enabled"),
             is_replica_active: status.is_on("rpl_semi_sync_replica_status"),
         }

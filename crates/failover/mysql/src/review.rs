@@ -9,15 +9,15 @@ use crate::{Settings, options};
 /// The variables that a probe does not read.
 pub(crate) const VARIABLES: &str = "SHOW GLOBAL VARIABLES \
     WHERE Variable_name IN ('sync_binlog', 'innodb_flush_log_at_trx_commit', 'gtid_strict_mode', 'report_host', \
-    'binlog_storage_engine', 'slave_skip_errors', 'replica_skip_errors', 'slave_exec_mode', 'replica_exec_mode')";
+    'binlog_storage_engine', 'slave_skip_errors', 'replica_skip_errors', 'slave_exec_mode', 'replica_exec_mode', \
+    'thread_handling', 'thread_pool_stall_limit')";
 /// MariaDB shows its option `init_rpl_role` only as this.
 pub(crate) const STATUS: &str = "SHOW GLOBAL STATUS LIKE 'Rpl_status'";
 
-/// The answers to those two, and the server's answers about the end of its binary log and about its start.
+/// The answer to [`VARIABLES`], and the server's answers about the end of its binary log and about its start.
 #[derive(Clone, Copy)]
 pub(crate) struct Shown<'a> {
     pub(crate) variables: Row<'a>,
-    pub(crate) status: Row<'a>,
     pub(crate) binlog: Row<'a>,
     pub(crate) start: Row<'a>,
 }
@@ -68,9 +68,28 @@ pub(crate) fn privileges(grants: &Rows, account: &str, dialect: Dialect, setting
     lines.collect()
 }
 
+/// A line for each setting with which acknowledged commits get lost unnoticed. The rows answer [`VARIABLES`] and [`STATUS`].
+pub(crate) fn hazards(variables: Row, status: Row, dialect: Dialect) -> Vec<String> {
+    let skip_errors = format!("{}_skip_errors", dialect.word("slave", "replica"));
+    let hazards = [
+        (
+            !["", "OFF"].contains(&variables.get("replica_skip_errors")),
+            "it skips transactions that fail, so its GTIDs don't show what it lacks",
+            skip_errors.as_str(),
+        ),
+        (
+            dialect.is_mariadb() && !["", "AUTH_MASTER"].contains(&status.get("rpl_status")),
+            "after a crash it deletes its last commits, even acknowledged ones",
+            "init_rpl_role",
+        ),
+    ];
+    let lines = hazards.into_iter().filter(|(applies, ..)| *applies);
+    lines.map(|(_, hazard, option)| format!("{hazard}. Remedy: restart it without {option}")).collect()
+}
+
 /// A line for each risky setting.
 pub(crate) fn settings(instance: &Instance, shown: Shown, dialect: Dialect, own: &Settings) -> Vec<String> {
-    let Shown { variables, status, binlog, start } = shown;
+    let Shown { variables, binlog, start } = shown;
     let sync = &instance.semi_sync;
     let is_primary = instance.channels.is_empty();
     let set = |assignment: &str| format!("SET GLOBAL {assignment}");
@@ -106,11 +125,6 @@ pub(crate) fn settings(instance: &Instance, shown: Shown, dialect: Dialect, own:
             "put read_only = 1 into its option file".to_owned(),
         ),
         (
-            variables.get("replica_skip_errors") != "OFF",
-            "it skips transactions that fail, so its GTIDs don't show what it lacks",
-            format!("restart it without {}_skip_errors", dialect.word("slave", "replica")),
-        ),
-        (
             variables.get("replica_exec_mode") == "IDEMPOTENT",
             "it ignores missing and duplicate rows, so its data can diverge unnoticed",
             set(&format!("{}_exec_mode = STRICT", dialect.word("slave", "replica"))),
@@ -126,11 +140,11 @@ pub(crate) fn settings(instance: &Instance, shown: Shown, dialect: Dialect, own:
             semi_sync("wait_point = AFTER_SYNC"),
         ),
         (
-            dialect.is_mariadb()
-                && (sync.is_source_enabled || sync.is_replica_enabled)
-                && status.get("rpl_status") == "AUTH_MASTER",
-            "after a crash as a primary it keeps commits that no replica has, and can't rejoin",
-            restart("init_rpl_role = SLAVE"),
+            (sync.is_source_enabled || sync.is_replica_enabled)
+                && variables.get("thread_handling") == "pool-of-threads"
+                && variables.number::<u64>("thread_pool_stall_limit") > Some(10),
+            "commits that wait for a dead replica block its thread pool, and keep Quorate from releasing them",
+            set("thread_pool_stall_limit = 10"),
         ),
         (
             is_primary && own.replication_account.is_none(),
@@ -145,17 +159,18 @@ pub(crate) fn settings(instance: &Instance, shown: Shown, dialect: Dialect, own:
 
 /// Whether each risk applies, what it is, and its remedy.
 fn channel_risks(channel: &Channel, instance: &Instance, dialect: Dialect) -> [(bool, &'static str, String); 2] {
+    const START_REPLICA: &str = "quorate failover start-replica";
     let name = &channel.name;
     let by_gtids = dialect.change(name, &dialect.resume(&Resume::Gtids));
     let stop = dialect.stop(name, Threads::Both);
     let start = dialect.start(name, Threads::Both);
+    // Then we have switched it to keep its relay log, which may have the only copy of a commit.
+    let is_marked = channel.options.get("IGNORE_SERVER_IDS").is_some_and(|list| options::has_mark(list));
+    let by_gtids = if is_marked { START_REPLICA.to_owned() } else { format!("{stop}; {by_gtids}; {start}") };
+    let start = if is_marked { START_REPLICA } else { &start };
     let is_stopped = channel.receiver != Thread::Running || channel.applier != Thread::Running;
     [
-        (
-            instance.has_gtids && !channel.uses_gtids,
-            "it replicates by position",
-            format!("{stop}; {by_gtids}; {start}"),
-        ),
+        (instance.has_gtids && !channel.uses_gtids, "it replicates by position", by_gtids),
         (is_stopped, "it does not replicate", format!("mend what {} reports, then {start}", dialect.channels())),
     ]
 }

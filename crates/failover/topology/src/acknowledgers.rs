@@ -43,11 +43,25 @@ impl Picture {
         let connected = self.replicas(primary).iter().filter(|key| receives(key));
         let acknowledges = |key: &&InstanceKey| {
             let until_ms = self.registry.server(key).and_then(|server| server.acknowledged_until_ms);
-            self.instance(key).is_some_and(|it| it.semi_sync.is_replica_enabled || it.semi_sync.is_replica_active)
+            self.instance(key).is_some_and(|it| it.semi_sync.may_acknowledge())
                 || until_ms.is_some_and(|until_ms| sighting.is_none_or(|it| until_ms >= it.seen_ms))
         };
         let known: BTreeSet<_> = listed.chain(connected).filter(acknowledges).collect();
         (count as usize).saturating_sub(known.len())
+    }
+
+    /// How many replicas of a primary that answers acknowledge its commits, and are not known.
+    pub(crate) fn undiscovered_acknowledgers(&self, primary: &InstanceKey) -> usize {
+        let receives = |replica: &InstanceKey| self.channel(replica, primary).is_some_and(|it| !it.is_unused());
+        self.current(primary).map_or(0, |it| self.unknown_acknowledgers(primary, it.semi_sync.clients, receives))
+    }
+
+    /// Whether a commit may have been acknowledged only by replicas that a failover could not ask.
+    pub(crate) fn has_unreachable_acknowledgers(&self, cluster: &Cluster) -> bool {
+        cluster.durable_wait_count.is_some_and(|needed| {
+            let count = self.silent_acknowledgers(cluster).count() + self.undiscovered_acknowledgers(&cluster.primary);
+            count >= needed.max(1) as usize
+        })
     }
 
     /// Whether a replica's acknowledgement is worth anything: a failover must be able to get the commit from there.

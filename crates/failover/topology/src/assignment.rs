@@ -35,7 +35,12 @@ pub struct Target {
 }
 
 /// What each observer is to probe.
-pub fn assign(picture: &Picture, observers: &[ObserverId], policy: &Policy) -> BTreeMap<ObserverId, Vec<Target>> {
+pub fn assign(
+    picture: &Picture,
+    observers: &[ObserverId],
+    leader: ObserverId,
+    policy: &Policy,
+) -> BTreeMap<ObserverId, Vec<Target>> {
     let mut targets: BTreeMap<ObserverId, Vec<Target>> = by_insertion(observers.iter().map(|id| (*id, Vec::new())));
     let mut ranked = observers.to_vec();
     for (key, server) in picture.registry.names() {
@@ -50,7 +55,9 @@ pub fn assign(picture: &Picture, observers: &[ObserverId], policy: &Policy) -> B
         };
         let (count, writers) = if troubled_since_ms.is_some() { (usize::MAX, usize::MAX) } else { (OBSERVERS, 1) };
         let writers = if takes_heartbeats(picture, key, policy) { writers } else { 0 };
-        ranked.sort_by_key(|observer| weight(key, *observer));
+        // Commits that wait can use up all connections, and the leader needs one to release them.
+        let needs_leader = picture.registry.cluster_of(key).is_some_and(|it| it.primary == *key && it.is_synchronous);
+        ranked.sort_by_key(|observer| (!(needs_leader && *observer == leader), weight(key, *observer)));
         for (rank, observer) in ranked.iter().take(count).enumerate() {
             let heartbeat = if rank < writers { Heartbeat::Write } else { Heartbeat::Skip };
             let address = server.address.clone();
@@ -115,10 +122,10 @@ mod tests {
         let mut registry = Registry::default();
         (0..1_000).for_each(|number| registry.add(&format!("db{number}").parse().unwrap(), 0).unwrap());
         let picture = Picture::new(registry.into(), BTreeMap::new(), 0);
-        let five = assign(&picture, &[1, 2, 3, 4, 5], &Policy::default());
+        let five = assign(&picture, &[1, 2, 3, 4, 5], 1, &Policy::default());
         assert_eq!(five.values().map(Vec::len).sum::<usize>(), 2_000);
         assert!(five.values().all(|share| (340..460).contains(&share.len())), "the shares are about equal");
-        for (observer, share) in assign(&picture, &[1, 2, 3, 4], &Policy::default()) {
+        for (observer, share) in assign(&picture, &[1, 2, 3, 4], 1, &Policy::default()) {
             assert!(five[&observer].iter().all(|target| share.contains(target)));
         }
     }

@@ -181,8 +181,8 @@ pub enum Action {
     DisconnectReplicas(Vec<String>),
     /// Kills the statement of one session.
     Kill(u64),
-    /// Changes nothing. Returns a line with the statement that grants what our account lacks, if it lacks anything.
-    ReviewPrivileges,
+    /// Changes nothing. Returns a line for each privilege that our account lacks, and each setting that loses commits.
+    ReviewRequirements,
     /// Changes nothing. Returns a line if the replication account would not work.
     ReviewReplicationAccount,
     /// Changes nothing. Returns a line for each risky setting.

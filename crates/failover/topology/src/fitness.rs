@@ -35,6 +35,9 @@ pub enum Doubt {
     /// It has used GTIDs again, or has lost transactions that newer GTIDs hide.
     #[error("its GTIDs may stand for different transactions than the primary's")]
     Diverged,
+    /// Anybody with a replication account can attach a server. In a role, it would get queries and passwords.
+    #[error("Quorate does not expect a replica of that name")]
+    Untrusted,
     /// It leads a cluster that this one feeds.
     #[error("it is the primary of a different cluster")]
     Foreign,
@@ -48,7 +51,7 @@ pub enum Doubt {
     #[error("it writes no binary log")]
     NoBinlog,
     /// Its data is less than the primary's.
-    #[error("it has replication filters that the primary lacks")]
+    #[error("filters keep some of the primary's writes from it")]
     Filtered,
     /// It skips what a server above it writes, and its position passes that.
     #[error("its IGNORE_SERVER_IDS lists a server above it")]
@@ -57,7 +60,7 @@ pub enum Doubt {
     #[error("a server above it has the same server_id")]
     SharesServerId,
     /// Its GTIDs look right all the same.
-    #[error("it has skipped or disowned transactions, so its rows may differ from the primary's")]
+    #[error("it has skipped, filtered or disowned transactions, so its rows may differ from the primary's")]
     HiddenDifferences,
     /// Its replicas would get less than it has.
     #[error("its binary log has filters that the primary's lacks")]
@@ -87,11 +90,12 @@ pub enum Doubt {
 
 impl Doubt {
     /// All that a server that answers can have. The first that applies is reported.
-    const OF_ANSWERS: [Self; 18] = {
+    const OF_ANSWERS: [Self; 19] = {
         use Doubt::*;
         [
             Rewound,
             Diverged,
+            Untrusted,
             Foreign,
             Delayed,
             SeveralSources,
@@ -116,6 +120,7 @@ impl Doubt {
         use Duty::*;
         match self {
             Self::Silent | Self::Rewound | Self::Diverged => true,
+            Self::Untrusted => duty != Follow,
             Self::Foreign | Self::Delayed | Self::SeveralSources => matches!(duty, Lead | LeadByForce | Lend),
             Self::NoBinlog => matches!(duty, Lead | LeadByForce | Lend | Feed),
             Self::Filtered => matches!(duty, Lead | Lend | Read),
@@ -161,6 +166,7 @@ impl Picture {
                     || registry.lacks_own_transactions(key, &self.sightings) == Some(true)
             }
             Doubt::Diverged => registry.may_have_diverged(key, &self.sightings),
+            Doubt::Untrusted => server.is_untrusted && !self.admits_untrusted,
             Doubt::Foreign => self.is_primary(key),
             Doubt::Delayed => instance.channels.iter().any(|channel| channel.delay_s > 0),
             Doubt::SeveralSources => instance.channels.len() > 1,
@@ -168,7 +174,10 @@ impl Picture {
             Doubt::Filtered => is_filtered.unwrap_or_else(|| self.is_filtered(key)),
             Doubt::IgnoresSource => self.ignores_source(key, instance),
             Doubt::SharesServerId => registry.shares_server_id(key, instance),
-            Doubt::HiddenDifferences => server.has_hidden_differences,
+            Doubt::HiddenDifferences => {
+                let is_gone = |filters: &String| instance.channel().is_none_or(|it| it.filters != *filters);
+                server.has_hidden_differences || server.filtered_by.as_ref().is_some_and(is_gone)
+            }
             Doubt::FilteredBinlog => self.has_own_binlog_filters(key, instance),
             Doubt::Errant => is_errant.unwrap_or_else(|| self.has_errant_data(key)),
             Doubt::Grouped => instance.group.is_some(),

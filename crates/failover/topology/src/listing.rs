@@ -67,6 +67,10 @@ fn serves_reads(key: &InstanceKey, cluster: &Cluster, picture: &Picture, policy:
     let Some(instance) = picture.current(key).filter(|_| picture.doubt(key, Duty::Read).is_none()) else {
         return Some(false);
     };
+    // One that must never be promoted may be meant to have tables of its own.
+    if picture.has_errant_data(key) && !picture.is_ruled_out(key, policy) {
+        return Some(false);
+    }
     let is_secondary = instance.group.as_ref().is_some_and(|it| it.state == "ONLINE" && !it.is_primary);
     if is_secondary || lag_s(instance).is_some_and(|lag_s| lag_s <= policy.lag_max_s) {
         return is_fresh(key, instance, cluster, picture, policy);

@@ -30,6 +30,8 @@ pub struct Picture {
     pub now_ms: u64,
     /// What would make the failover of a cluster fail although no probe shows it, such as a missing privilege.
     pub obstacles: Arc<BTreeMap<ClusterId, String>>,
+    /// As in the [policy](crate::Policy::admits_untrusted).
+    pub admits_untrusted: bool,
     /// The replicas of each server, on any channel.
     replicas: BTreeMap<InstanceKey, Vec<InstanceKey>>,
     /// The servers that have just ceased to be primaries.
@@ -223,10 +225,14 @@ impl Picture {
         others.filter(|other| self.sightings.get(other).is_none_or(is_outdated)).count()
     }
 
-    /// Whether a replica leaves out what its cluster's primary has. With the primary's own filters it does not: what
-    /// they match is each server's own business.
+    /// Whether filters keep writes from a replica. A primary's own don't apply to what it writes, so even equal filters lose
+    /// rows. Only where that is accepted is what they match each server's own business.
     pub fn is_filtered(&self, key: &InstanceKey) -> bool {
         let mut filtered = self.instance(key).into_iter().flat_map(|it| &it.channels).filter(|it| it.has_filters);
+        if let Some(cluster) = self.registry.cluster_of(key).filter(|it| it.forbids_filters && it.primary != *key) {
+            let of_binlog = self.instance(&cluster.primary).and_then(Instance::binlog_filters);
+            return filtered.next().is_some() || of_binlog.is_some_and(|filters| !filters.is_empty());
+        }
         filtered.any(|channel| channel.filters.is_empty() || self.filters_of_primary(key) != Some(&channel.filters))
     }
 

@@ -25,6 +25,8 @@ pub struct Policy {
     pub never_promoted: Vec<Regex>,
     /// Replicas that may be sent our password, besides those that are trusted anyway.
     pub trusted: Vec<Regex>,
+    /// Whether any other replica may be published and promoted too, as with orchestrator. Default: no.
+    pub admits_untrusted: bool,
     /// Aliases for clusters whose primary's `host:port` matches. The first match counts.
     pub aliases: Vec<(Regex, String)>,
     /// The clusters whose primary is replaced without being asked. Default: none.
@@ -35,6 +37,8 @@ pub struct Policy {
     pub asynchronous: Vec<ClusterFilter>,
     /// The clusters whose primary never commits without a replica. Default: none.
     pub require_semi_sync: Vec<ClusterFilter>,
+    /// The semi-synchronous clusters in which a failover may lose what the filters of all servers leave out. Default: none.
+    pub allow_filters: Vec<ClusterFilter>,
     /// The clusters in which a diverged or empty server is rebuilt without being asked. Default: none.
     pub rebuild_diverged: Vec<ClusterFilter>,
     /// How long a primary must have been down before it is replaced without being asked. Default 0.
@@ -84,11 +88,13 @@ impl Default for Policy {
             never_recovered: Vec::new(),
             never_promoted: Vec::new(),
             trusted: Vec::new(),
+            admits_untrusted: false,
             aliases: Vec::new(),
             recover_primaries: Vec::new(),
             recover_intermediates: Vec::new(),
             asynchronous: Vec::new(),
             require_semi_sync: Vec::new(),
+            allow_filters: Vec::new(),
             rebuild_diverged: Vec::new(),
             delay_ms: 0,
             recovers_read_only: None,

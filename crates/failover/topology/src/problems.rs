@@ -33,6 +33,8 @@ pub struct Problem {
 impl Problem {
     /// The code for a cluster whose primary works, and would not be replaced if it died.
     pub const NO_FAILOVER: &str = "NoFailover";
+    /// The code for a cluster that takes no writes.
+    pub const NO_WRITES: &str = "NoWrites";
 
     fn new(severity: Severity, code: &'static str, server: &InstanceKey, text: impl Into<String>) -> Self {
         Self { severity, code, server: server.clone(), recovery: None, text: text.into() }
@@ -65,7 +67,7 @@ pub fn problems<'a>(
 ) -> impl Iterator<Item = (ClusterId, Problem)> + 'a {
     let outages = picture.registry.clusters().filter_map(|cluster| {
         let text = format!("The cluster takes no writes: {}", outage(cluster, picture, policy)?);
-        Some((cluster.id, Problem::new(Severity::Critical, "NoWrites", &cluster.primary, text)))
+        Some((cluster.id, Problem::new(Severity::Critical, Problem::NO_WRITES, &cluster.primary, text)))
     });
     let analysed = findings.iter().flat_map(|finding| {
         let problems = of_analysis(finding, picture).chain(blocked(finding, picture, policy));
@@ -88,7 +90,7 @@ fn unready(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<Prob
         Some(_) if matches!(picture.verdict(key), Verdict::Down(..)) => return None,
         Some(error) => format!("The primary can't be probed, so it may not be replaced if it dies: {error}"),
         None => match forecast(cluster, picture, policy) {
-            Ok(_) => format!("A failover may fail: {}", picture.obstacles.get(&cluster.id)?),
+            Ok(_) => format!("A failover may fail or lose commits: {}", picture.obstacles.get(&cluster.id)?),
             Err(reason) => format!("If the primary died now, it would not be replaced: {reason}"),
         },
     };

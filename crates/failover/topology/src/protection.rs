@@ -22,7 +22,7 @@ pub enum Protection {
     /// The primary may acknowledge commits that no replica has.
     #[default]
     Off,
-    /// Its commits wait for a replica, but none was seen with all the earlier ones yet.
+    /// Its commits wait for a replica, but none was seen yet with all those that did not.
     Begun(Backlog),
     /// Some replica has each acknowledged commit.
     Full,

@@ -140,11 +140,19 @@ pub fn forecast(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Result
         channel.is_some_and(|it| it.receiver != Thread::Stopped)
     };
     let successor = likely_successor(cluster, picture, policy).and_then(|successor| {
+        if picture.has_unreachable_acknowledgers(cluster) && (cluster.is_synchronous || policy.loss_max == 0) {
+            return Err("a replica that is silent or not discovered may have the only copy of a commit".into());
+        }
         let has_witness = picture.replicas(&cluster.primary).iter().any(is_witness);
         has_witness.then_some(successor).ok_or("no receiver runs, so no replica would notice its death".into())
     });
     match (hindrance(&finding, picture, policy), successor) {
         (None, successor) => successor,
+        (Some(Hindrance::Failed(id)), _)
+            if let Some(failure) = picture.registry.recovery(id).and_then(|it| it.failure.as_ref()) =>
+        {
+            Err(format!("{}: {failure}", Hindrance::Failed(id)).into())
+        }
         (Some(hindrance), Ok(_)) => Err(hindrance.to_string().into()),
         (Some(hindrance), Err(reason)) => Err(format!("{hindrance}; also, {reason}").into()),
     }

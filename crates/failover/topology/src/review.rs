@@ -83,6 +83,15 @@ impl Review {
             Some(doubt @ (Doubt::IgnoresSource | Doubt::SharesServerId)) => {
                 self.problems.push(format!("{key}: {doubt}, so it skips writes. Remedy: change that, then {rebuild}"));
             }
+            Some(doubt @ Doubt::Filtered) if cluster.forbids_filters && !cluster.protection.is_on() => {
+                self.problems.push(format!(
+                    "{key}: {doubt}. Remedy: remove them, then {rebuild}. If all servers have the same, and what they leave out \
+                     may be lost, list the cluster in allow_filters"
+                ));
+            }
+            Some(doubt @ Doubt::Untrusted) => self.problems.push(format!(
+                "{key}: {doubt}, so it is neither published nor promoted. Remedy: list it in trusted_hosts, or discover it"
+            )),
             Some(doubt @ Doubt::HiddenDifferences) => self
                 .problems
                 .push(format!("{key}: {doubt}. Remedy: {rebuild}, or accept-data if you have compared the two")),
@@ -183,8 +192,7 @@ impl Review {
                  down, kill its Binlog Dump thread here"
             ));
         }
-        let receives = |replica: &InstanceKey| picture.channel(replica, key).is_some_and(|it| !it.is_unused());
-        if let count @ 1.. = picture.unknown_acknowledgers(key, sync.clients, receives) {
+        if let count @ 1.. = picture.undiscovered_acknowledgers(key) {
             problem(format!(
                 "it has more replicas that acknowledge commits than Quorate knows ({count} more), so a failover may wait. Remedy: \
                  discover them, or turn off their semi-synchronous replication"

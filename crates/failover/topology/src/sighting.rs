@@ -38,6 +38,8 @@ pub struct Sighting {
     pub error: Option<Arc<ProbeError>>,
     /// Since when no replica acknowledges its commits, although they wait for that.
     pub(crate) unacknowledged_since_ms: Option<u64>,
+    /// What it had when a commit was last found to have ended its wait without a replica.
+    pub(crate) released: Option<Gtids>,
     /// When the first probe began that has found it read-only, if it still is.
     pub(crate) read_only_since_ms: Option<u64>,
     /// When the first probe began that has found it writable, if it still is.
@@ -145,6 +147,11 @@ impl Sighting {
         }
         // The binary log says nothing: it grows while clients give up and try again.
         let sync = &new.semi_sync;
+        let has_released =
+            |old: &Instance| old.semi_sync.is_in_force() && old.semi_sync.unacknowledged < sync.unacknowledged;
+        if sync.is_in_force() && new.has_gtids && old.as_deref().is_some_and(has_released) {
+            self.released = Some(new.passable());
+        }
         let is_stuck = sync.waiting > 0 && old.is_some_and(|old| old.semi_sync.acknowledged == sync.acknowledged);
         let waits = sync.is_source_enabled && sync.is_source_active && (sync.clients < sync.wait_count || is_stuck);
         self.unacknowledged_since_ms = self.unacknowledged_since_ms.or(Some(at_ms)).filter(|_| waits);

@@ -27,6 +27,7 @@ const ALLOW_LISTS: &[&str] = &["http_config.allow_write_http_from", "serf_lan_al
 
 /// Lists of regular expressions. An empty one matches everything, as in orchestrator.
 const PATTERN_LISTS: &[&str] = &[
+    "failover.allow_filters",
     "failover.asynchronous",
     "failover.ignore",
     "failover.never_promote",

@@ -348,12 +348,14 @@ impl Run {
                 life.host.spawn(Lease { database: key_of(number), ttl: LEASE_TTL }.hold(node.clone(), access));
                 continue;
             }
-            let every = vec![ClusterFilter::parse("*").expect("it is a filter")];
+            let every = vec![ClusterFilter::all()];
             let policy = Policy {
                 recover_primaries: every.clone(),
                 recover_intermediates: every.clone(),
+                allow_filters: every.clone(),
                 asynchronous: if self.world.lock().is_synchronous { Vec::new() } else { every },
                 block_ms: 0,
+                trusted: vec!["^10[.]1[.]".parse().expect("it is a pattern")],
                 ..Policy::default()
             };
             let settings = Settings { policy, seeds: vec![key_of(1)], ..Settings::default() };

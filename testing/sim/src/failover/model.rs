@@ -308,7 +308,7 @@ impl Databases {
             }
             (Action::AllowPrivilegedWrites, _) => server.stops_privileged = false,
             (Action::KillClients | Action::KillRemoteClients | Action::BreakGlobalLock, _) => {}
-            (Action::TryFollowing(..) | Action::VerifyNoBatch { .. } | Action::ReviewPrivileges, _) => {}
+            (Action::TryFollowing(..) | Action::VerifyNoBatch { .. } | Action::ReviewRequirements, _) => {}
             (Action::SetWaitRules(_) | Action::InterruptApplier(_), _) => {}
             (Action::Follow { .. } | Action::Reset(_), Some(link)) if link.is_waiting() => {
                 return Err("the applier does not stop".to_owned());

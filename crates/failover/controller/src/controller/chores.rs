@@ -1,6 +1,6 @@
 //! Carries out what [upkeep](quorate_topology::upkeep) asks for. Each chore has a task, so none waits for another.
 
-use quorate_topology::{Action, Chore, InstanceKey, Picture, Task};
+use quorate_topology::{Action, Chore, InstanceKey, Picture, Registry, Task};
 use tracing::{info, warn};
 
 use super::{Controller, Reservation};
@@ -33,6 +33,23 @@ impl Controller {
                 this.0.news.notify_one();
                 if matches!(chore, Chore::RequireSemiSync | Chore::CommitAlone | Chore::MakeWritable) {
                     this.0.progress.notify_one();
+                }
+            });
+        }
+    }
+
+    /// Lets the primary of a cluster that was forgotten commit alone. Nobody would do that when its last replica dies.
+    pub(super) fn release_forgotten(&self, old: &Registry, new: &Registry) {
+        let forgotten = old.clusters().filter(|it| new.cluster(it.id).is_none() && new.server(&it.primary).is_none());
+        for cluster in forgotten.filter(|it| it.may_go_alone()) {
+            let this = self.clone();
+            let key = cluster.primary.clone();
+            self.spawn(async move {
+                match this.act(&key, &Action::SetSemiSyncSource(false)).await {
+                    Ok(_) => {
+                        info!(server = %key, "commits no longer wait for a replica, since the cluster is forgotten")
+                    }
+                    Err(error) => warn!(%error, "the commits of a forgotten primary may still wait for a replica"),
                 }
             });
         }

@@ -122,6 +122,7 @@ impl Controller {
     fn picture_of(&self, registry: Arc<Registry>) -> Picture {
         let now_ms = self.now_ms();
         let mut picture = Picture::new(registry, self.sightings(now_ms), now_ms);
+        picture.admits_untrusted = self.policy().admits_untrusted;
         picture.obstacles = self.memory().obstacles.clone();
         picture
     }
@@ -194,6 +195,9 @@ impl Controller {
 
     /// Carries out an action, if this server still leads. Returns lines for the audit.
     pub async fn act(&self, key: &InstanceKey, action: &Action) -> Result<Vec<String>, Error> {
+        if *action == Action::SetSemiSyncReplica(true) {
+            self.change_with_state(|registry, _, now_ms| registry.expect_acknowledgements(key, now_ms)).await?;
+        }
         let mut acting = self.databases_for(key).act(key, action);
         loop {
             // An action has several statements, and this process may be paused between any two. So the lease is checked

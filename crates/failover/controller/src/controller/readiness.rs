@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_protocol::{Caller, Consistency};
 use quorate_topology::{Action, Cluster, ClusterId, Picture, Problem};
 use tokio::time::sleep;
 
 use super::Controller;
+use crate::lease;
 
-/// The pause between reviews of hooks and privileges. Each takes a connection to every server.
+/// The pause between reviews of hooks, privileges and settings. Each takes a connection to every server.
 const REVIEW_PAUSE: Duration = Duration::from_secs(30);
 /// What each database server adds to that.
 const REVIEW_PAUSE_EACH: Duration = Duration::from_millis(100);
@@ -23,12 +25,12 @@ impl Controller {
         sleep(FIRST_REVIEW).await;
         loop {
             let picture = self.picture();
-            let missing_hook = self.missing_hooks().into_iter().next();
+            let shared = self.shared_problems().into_iter().next();
             let mut obstacles = BTreeMap::new();
             for cluster in picture.registry.clusters().filter(|it| it.is_selected(&self.policy().recover_primaries)) {
-                let obstacle = match &missing_hook {
+                let obstacle = match &shared {
                     Some(line) => Some(line.clone()),
-                    None => self.missing_privileges(cluster, &picture).await,
+                    None => self.unmet_requirement(cluster, &picture).await,
                 };
                 obstacles.extend(obstacle.map(|line| (cluster.id, line)));
             }
@@ -37,26 +39,51 @@ impl Controller {
         }
     }
 
-    async fn missing_privileges(&self, cluster: &Cluster, picture: &Picture) -> Option<String> {
+    /// What would make the failover of any cluster fail, or unsafe.
+    pub fn shared_problems(&self) -> Vec<String> {
+        let state = self.node().reads().view_now(&Caller::itself(), Consistency::STALE);
+        let leases = state.iter().flat_map(|state| lease::of_unknown_servers(state, &self.registry()));
+        self.missing_hooks().into_iter().chain(leases).collect()
+    }
+
+    async fn unmet_requirement(&self, cluster: &Cluster, picture: &Picture) -> Option<String> {
         for (key, _) in picture.registry.servers_of(cluster.id).filter(|(key, _)| picture.current(key).is_some()) {
-            // The probes report a server that doesn't answer.
-            if let Some(line) = self.act(key, &Action::ReviewPrivileges).await.unwrap_or_default().first() {
-                return Some(format!("{key}: {line}"));
+            match self.act(key, &Action::ReviewRequirements).await {
+                Ok(lines) if lines.is_empty() => {}
+                Ok(lines) => return Some(format!("{key}: {}", lines[0])),
+                // Probes keep their connection, and each action needs a new one.
+                Err(error) if self.picture().current(key).is_some() => return Some(error.to_string()),
+                Err(_) => {}
             }
         }
         None
     }
 
     pub(super) fn note_readiness(&self, problems: &[(ClusterId, Problem)], picture: &Picture) {
-        let unready = problems.iter().filter(|(_, problem)| problem.code == Problem::NO_FAILOVER);
-        let lines =
-            unready.filter_map(|(id, it)| Some(format!("{}: {}", picture.registry.cluster(*id)?.alias, it.text)));
-        let lines: Vec<_> = lines.collect();
-        self.metrics().unready.set(lines.len() as f64);
-        self.memory().unready = lines;
+        let lines = |code| {
+            let wanted = problems.iter().filter(move |(_, problem)| problem.code == code);
+            let cluster =
+                |id| picture.registry.cluster(id).filter(|it| it.is_selected(&self.policy().recover_primaries));
+            wanted.filter_map(move |(id, it)| Some(format!("{}: {}", cluster(*id)?.alias, it.text)))
+        };
+        let unready: Vec<_> = lines(Problem::NO_FAILOVER).chain(self.idle_filters(picture)).collect();
+        self.metrics().unready.set(unready.len() as f64);
+        self.memory().unready = lines(Problem::NO_WRITES).chain(unready).collect();
     }
 
-    /// A sentence for each of the first clusters that are selected for recovery, and would not fail over.
+    /// A sentence for each filter that is mistyped, or whose cluster has a different name by now.
+    fn idle_filters(&self, picture: &Picture) -> impl Iterator<Item = String> {
+        let policy = self.policy();
+        let lists =
+            [("recover_primaries", &policy.recover_primaries), ("require_semi_sync", &policy.require_semi_sync)];
+        let filters = lists.into_iter().flat_map(|(key, filters)| filters.iter().map(move |filter| (key, filter)));
+        let has_servers = picture.registry.servers().next().is_some();
+        let is_idle = move |filter| !picture.registry.clusters().any(|it| it.is_selected(std::slice::from_ref(filter)));
+        let idle = filters.filter(move |(_, filter)| has_servers && is_idle(filter));
+        idle.map(|(key, filter)| format!("{:?}: {key} lists it, but no known cluster matches", filter.text()))
+    }
+
+    /// A sentence for each of the first clusters that take no writes, or would not fail over although they should.
     pub(crate) fn unready(&self) -> Vec<String> {
         self.memory().unready.iter().take(UNREADY_MAX).cloned().collect()
     }

@@ -238,7 +238,7 @@ impl Controller {
     }
 
     /// A line for each hook that can prevent a failover, and whose program can't be found here.
-    pub fn missing_hooks(&self) -> Vec<String> {
+    pub(super) fn missing_hooks(&self) -> Vec<String> {
         let missing = [HookKind::Detection, HookKind::PreFailover, HookKind::Fence].into_iter().flat_map(|kind| {
             let programs =
                 self.hooks(kind).iter().filter(|hook| !hook.is_background).filter_map(hooks::missing_program);

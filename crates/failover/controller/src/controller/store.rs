@@ -149,7 +149,8 @@ impl Controller {
         *stored = None;
         let events = if state.history().is_some() { events(&old, &new) } else { Vec::new() };
         self.commit(DocumentChange { since, documents, steps, events }, key_steps).await?;
-        self.memory().registry = new;
+        self.memory().registry = new.clone();
+        self.release_forgotten(&old, &new);
         self.0.key_changes.send_replace(());
         let after = self.node().reads().view_now(&Caller::itself(), Consistency::STALE);
         *stored = after.filter(|after| after.restored() == state.restored()).map(|after| after.documents_changed());

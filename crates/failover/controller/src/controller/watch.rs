@@ -63,7 +63,7 @@ impl Controller {
         self.metrics().observers.set(observers.len() as f64);
         self.metrics().servers.set(picture.registry.servers().count() as f64);
         let digest = |targets: &[_]| BuildHasherDefault::<DefaultHasher>::default().hash_one(targets);
-        let orders = assign(picture, &observers, self.policy()).into_iter();
+        let orders = assign(picture, &observers, self.node().id().as_u128(), self.policy()).into_iter();
         self.memory().orders = orders.map(|(observer, targets)| (observer, (digest(&targets), targets))).collect();
     }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_topology::{Channel, ChannelOptions, Gtids, InstanceKey, Position, Resume, Thread};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::relay_log::Seen;
 use super::{Actor, Outcome, POLL};
@@ -91,7 +91,10 @@ impl Actor<'_> {
             return Ok(());
         }
         for channel in answers.channels()?.into_iter().filter(|channel| channel.receiver != Thread::Stopped) {
-            if self.channel(&channel.name).await?.is_relay_log_at_risk()? {
+            let seen = self.channel(&channel.name).await?;
+            // An applier that has failed gets nothing out of its relay log soon, and the source can send that again.
+            let is_spare = channel.applier_error.is_some() && self.can_spare_relay_log(&seen).await?;
+            if seen.is_relay_log_at_risk()? && !is_spare {
                 self.notes
                     .push("the receiver was not reconnected: the stopped applier would lose its relay log".into());
             } else {
@@ -116,6 +119,9 @@ impl Actor<'_> {
             None => self.new_channel(source, from, like)?,
         };
         let old = old.map(|channel| Seen { answers, channel: channel.clone() });
+        if let Some(old) = old.as_ref().filter(|old| old.channel.has_account) {
+            options.extend(self.current_password(old, source).await);
+        }
         options.extend(old.as_ref().and_then(Seen::unmarked));
         let mut statements = vec![self.dialect.change(name, &options)];
         // What a primary has written is only in its binary log. On a replica, anything there beyond `gtid_slave_pos` is
@@ -138,7 +144,26 @@ impl Actor<'_> {
         self.stop_and(&old.answers, name, Threads::Both, &statements).await
     }
 
+    /// The configured password, for a channel of our account that may still have an earlier one. A password that works is
+    /// replaced only by one that the source is seen to accept.
+    async fn current_password(&mut self, seen: &Seen, source: &InstanceKey) -> Option<ChannelOption> {
+        let Self { settings, connector, key, .. } = *self;
+        let user = seen.answers.channel_row(&seen.channel.name).text("source_user");
+        let account = settings.replication_account.as_ref().filter(|account| account.user == user)?;
+        let is_accepted = async || {
+            let trying = connector.try_account(source, account.clone());
+            matches!(timeout(settings.probe_timeout / 4, trying).await, Ok(Ok(())))
+        };
+        let is_due = connector.credentials.is_trusted(key) && (seen.channel.is_denied() || is_accepted().await);
+        is_due.then(|| ("PASSWORD", literal(&account.password)))
+    }
+
     fn new_channel(&self, source: &InstanceKey, from: &Resume, like: &ChannelOptions) -> Outcome<Vec<ChannelOption>> {
+        if !self.connector.credentials.is_trusted(self.key) {
+            return Err(
+                "a new channel would give it the replication password; list it in trusted_hosts, or discover it".into(),
+            );
+        }
         let account = self.settings.replication_account.as_ref();
         let account =
             account.ok_or_else(|| "a new channel needs a replication account; none is configured".to_owned())?;

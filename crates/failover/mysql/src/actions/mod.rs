@@ -155,7 +155,7 @@ impl Actor<'_> {
             Action::DisconnectReplicas(hosts) => self.disconnect_replicas(hosts).await,
             Action::BreakGlobalLock => self.break_global_lock().await,
             Action::Kill(id) => self.connection.run(&format!("KILL QUERY {id}")).await,
-            Action::ReviewPrivileges => self.review_privileges().await,
+            Action::ReviewRequirements => self.review_requirements().await,
             Action::ReviewReplicationAccount => self.review_replication_account().await,
             Action::ReviewSettings => self.review_settings().await,
             Action::ReleaseCommits => clients::release_commits(&mut self.connection).await,

@@ -51,10 +51,13 @@ impl Actor<'_> {
         Err(format!("the copy's tables could not be compared. On the primary: GRANT SELECT ON *.* TO {user}").into())
     }
 
-    pub(super) async fn review_privileges(&mut self) -> Outcome {
+    pub(super) async fn review_requirements(&mut self) -> Outcome {
         let account = self.connection.query("SELECT CURRENT_USER() AS account").await?.first().text("account");
         let grants = self.connection.query("SHOW GRANTS").await?;
         self.notes = review::privileges(&grants, &account, self.dialect, self.settings);
+        let variables = self.connection.query(review::VARIABLES).await?.transposed();
+        let status = self.connection.query(review::STATUS).await?.transposed();
+        self.notes.extend(review::hazards(variables.first(), status.first(), self.dialect));
         if let Some(user) = self.settings.replication_account.as_ref().map(|account| literal(&account.user)) {
             let query = format!("SELECT COUNT(User) FROM mysql.user WHERE User = {user}");
             if self.connection.query_if_allowed(&query).await?.first().at(0) == "0" {
@@ -70,14 +73,8 @@ impl Actor<'_> {
         let sync = &instance.semi_sync;
         let is_held = sync.is_source_active && sync.clients < sync.wait_count;
         let binlog = if is_held { Default::default() } else { self.connection.query(self.dialect.binlog()).await? };
-        let status = self.connection.query(review::STATUS).await?.transposed();
         let start = self.connection.query_if_allowed(self.dialect.has_started_writable()).await?;
-        let shown = review::Shown {
-            variables: variables.first(),
-            status: status.first(),
-            binlog: binlog.first(),
-            start: start.first(),
-        };
+        let shown = review::Shown { variables: variables.first(), binlog: binlog.first(), start: start.first() };
         self.notes = review::settings(&instance, shown, self.dialect, self.settings);
         Ok(())
     }

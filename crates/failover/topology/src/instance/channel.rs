@@ -63,6 +63,12 @@ pub struct Channel {
 }
 
 impl Channel {
+    /// Whether its source refuses its password.
+    pub fn is_denied(&self) -> bool {
+        const ACCESS_DENIED: u32 = 1045;
+        self.receiver == Thread::Connecting && self.receiver_error.as_ref().is_some_and(|it| it.code == ACCESS_DENIED)
+    }
+
     /// Whether somebody has stopped its receiver. No error has.
     pub(crate) fn is_unused(&self) -> bool {
         self.receiver == Thread::Stopped && self.receiver_error.is_none()

@@ -26,6 +26,8 @@ pub struct SemiSync {
     pub waiting: u32,
     /// How many commits they have acknowledged.
     pub acknowledged: u64,
+    /// How many commits have ended without that. On MariaDB, `KILL QUERY` ends a wait, and the client is told of success.
+    pub unacknowledged: u64,
     /// Whether it is to acknowledge what it receives.
     pub is_replica_enabled: bool,
     /// Whether it does.
@@ -70,6 +72,11 @@ impl SemiSync {
     pub(crate) fn waits_long(&self) -> bool {
         const DEFAULT_TIMEOUT_MS: u64 = 10_000;
         self.timeout_ms > DEFAULT_TIMEOUT_MS
+    }
+
+    /// Whether it acknowledges, or will when it connects. A receiver keeps the setting that it has connected with.
+    pub(crate) fn may_acknowledge(&self) -> bool {
+        self.is_replica_enabled || self.is_replica_active
     }
 
     /// Whether commits are waiting, and too few replicas are connected to end that.

@@ -114,7 +114,7 @@ impl Commits<'_> {
     /// Whether it was set to acknowledge at any time at which the candidate may have missed a commit.
     fn may_acknowledge(&self, key: &InstanceKey) -> bool {
         let until_ms = self.picture.registry.server(key).and_then(|server| server.acknowledged_until_ms);
-        until_ms > self.safe_until_ms || self.picture.instance(key).is_none_or(|it| it.semi_sync.is_replica_enabled)
+        until_ms > self.safe_until_ms || self.picture.instance(key).is_none_or(|it| it.semi_sync.may_acknowledge())
     }
 
     /// Whether a silent replica was gone before any commit that the candidate lacks. Its silence is no proof, since it may

@@ -105,7 +105,9 @@ impl Registry {
 
     /// Takes an operator's word that a server has the primary's rows, although it has skipped or disowned transactions.
     pub fn accept_data(&mut self, key: &InstanceKey) -> Result<(), Refused> {
-        let had_differences = self.edit(key, |server| std::mem::take(&mut server.has_hidden_differences))?;
+        let had_differences = self.edit(key, |server| {
+            std::mem::take(&mut server.has_hidden_differences) | server.filtered_by.take().is_some()
+        })?;
         had_differences.ok_or_else(|| Refused(format!("{key} is not held back for skipped transactions; see check")))
     }
 

@@ -270,6 +270,7 @@ impl Registry {
             awaits_semi_sync: false,
             was_semi_sync: false,
             is_synchronous: false,
+            forbids_filters: false,
             protection: Protection::Off,
             requires_semi_sync: false,
             has_met_requirement: false,

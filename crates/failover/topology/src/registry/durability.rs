@@ -2,7 +2,8 @@
 
 use super::discovery::Sightings;
 use super::{Cluster, ClusterId, Registry};
-use crate::{Instance, InstanceKey, Policy, Protection, Sighting};
+use crate::protection::Backlog;
+use crate::{Gtids, Instance, InstanceKey, Policy, Protection, Sighting};
 
 impl Cluster {
     /// Whether the policy makes it semi-synchronous.
@@ -17,7 +18,7 @@ impl Cluster {
     }
 
     /// Whether its primary commits alone when no replica can acknowledge.
-    pub(crate) fn may_go_alone(&self) -> bool {
+    pub fn may_go_alone(&self) -> bool {
         self.is_synchronous && !self.requires_semi_sync
     }
 }
@@ -29,6 +30,7 @@ impl Registry {
         self.edit_cluster(id, |cluster| {
             cluster.requires_semi_sync = cluster.is_selected(&policy.require_semi_sync);
             cluster.is_synchronous = cluster.is_meant_to_wait(policy) && !is_grouped;
+            cluster.forbids_filters = cluster.is_synchronous && !cluster.is_selected(&policy.allow_filters);
         });
         let Some((sighting, primary)) = sightings.get(&key).and_then(|it| Some((it, it.current()?))) else { return };
         let Some(cluster) = self.cluster(id) else { return };
@@ -61,6 +63,9 @@ impl Registry {
     ) -> Protection {
         let end = primary.binlog.as_ref().map(|binlog| binlog.position.clone()).unwrap_or_default();
         let acknowledgers = || self.acknowledgers_of(&cluster.primary, sightings);
+        let is_received =
+            |gtids: &Gtids| acknowledgers().filter_map(Sighting::current).any(|it| gtids.beyond(&it.received()) == 0);
+        let released = sighting.released.as_ref().filter(|it| it.beyond(&primary.executed) == 0 && !is_received(it));
         match &cluster.protection {
             Protection::Ending if primary.semi_sync.is_source_enabled => Protection::Ending,
             Protection::Ending => Protection::Off,
@@ -72,10 +77,13 @@ impl Registry {
             }
             Protection::Off => Protection::begun_on(primary),
             _ if primary.may_have_committed_alone() => Protection::Off,
-            Protection::Full => Protection::Full,
+            Protection::Full => released.cloned().map(Backlog::Gtids).map_or(Protection::Full, Protection::Begun),
             // It has reset its binary log, so no replica will ever get that.
             Protection::Begun(backlog) if !end.file.is_empty() && !backlog.is_within(&primary.executed, &end) => {
                 Protection::Off
+            }
+            Protection::Begun(Backlog::Gtids(backlog)) if let Some(released) = released => {
+                Protection::Begun(Backlog::Gtids(backlog.clone().union(released)))
             }
             begun @ Protection::Begun(backlog) => {
                 let has_backlog = |replica: &Instance| {

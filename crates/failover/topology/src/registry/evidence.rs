@@ -126,9 +126,15 @@ impl Registry {
         // Until it restarted, its commits waited for replicas. No client was told of those that none has.
         let waited = instance.executed_at_start.as_ref().filter(|_| has_restarted).unwrap_or(&instance.executed);
         let waited = recovery.had_all_acknowledged.then_some(waited);
+        // Somebody has ended their wait, unless that was a fence.
+        let first = sightings[key].comeback_after(recovery.started_ms).filter(|it| !it.is_read_only && !has_restarted);
+        let released = first
+            .zip(recovery.last_seen.as_ref())
+            .map_or(0, |(first, (_, before))| first.semi_sync.unacknowledged.saturating_sub(before.unacknowledged));
         let count = recovery.promoted_with.as_ref().map_or(0, |kept| {
             let lost = instance.own_transactions().beyond(&waited.into_iter().fold(kept.clone(), Gtids::union));
-            lost.max(self.reused_gtids(key, kept, sightings).unwrap_or(0))
+            let released = released.min(instance.own_transactions().beyond(kept));
+            lost.max(released).max(self.reused_gtids(key, kept, sightings).unwrap_or(0))
         });
         let id = recovery.id;
         if let Some(recovery) = self.recoveries.get_mut(&id).filter(|it| count > it.lost_transactions) {
@@ -138,13 +144,16 @@ impl Registry {
 
     /// Notes that a server's rows may be wrong although its GTIDs look right, and so may those of its replicas.
     pub fn note_hidden_differences(&mut self, key: &InstanceKey) {
-        let primary = self.cluster_of(key).map(|cluster| &cluster.primary);
-        let others = self.servers().map(|(other, _)| other).filter(|other| Some(*other) != primary);
-        let same_cluster = others.filter(|other| self.cluster_of(other).map(|it| &it.primary) == primary);
-        let below: Vec<_> = same_cluster.filter(|other| self.ancestors(other).contains(key)).cloned().collect();
-        for other in below {
+        for other in self.subtree(key) {
             self.edit_if_known(&other, |server| server.has_hidden_differences = true);
         }
+    }
+
+    /// A server and those that replicate from it, without its cluster's primary.
+    fn subtree(&self, key: &InstanceKey) -> Vec<InstanceKey> {
+        let Some(cluster) = self.cluster_of(key) else { return Vec::new() };
+        let replicas = self.servers_of(cluster.id).map(|(other, _)| other).filter(|other| **other != cluster.primary);
+        replicas.filter(|other| self.ancestors(other).contains(key)).cloned().collect()
     }
 
     /// A replica skips what has its own `server_id`. Only its own source would refuse it for that.
@@ -158,10 +167,30 @@ impl Registry {
         others.any(|server| server.server_id == instance.server_id)
     }
 
+    /// Notes that a replica, and those below it, miss what the primary doesn't. That outlasts the filter.
+    fn note_filters(&mut self, key: &InstanceKey, sightings: &Sightings) {
+        let Some([channel]) = sightings[key].current().map(|it| &it.channels[..]) else { return };
+        let Some(cluster) = self.cluster_of(key).filter(|it| it.primary != *key && !channel.filters.is_empty()) else {
+            return;
+        };
+        let primary = sightings.get(&cluster.primary).and_then(Sighting::current);
+        let differs = primary.and_then(|it| it.filters.as_ref()).is_some_and(|filters| *filters != channel.filters);
+        if !differs && !cluster.forbids_filters {
+            return;
+        }
+        for other in self.subtree(key) {
+            self.edit_if_known(&other, |server| {
+                let first = server.filtered_by.get_or_insert_with(|| channel.filters.clone());
+                server.has_hidden_differences |= *first != channel.filters;
+            });
+        }
+    }
+
     pub(super) fn keep_evidence(&mut self, sightings: &Sightings) {
         for (key, sighting) in sightings {
             self.note_rewinding(key, sightings);
             self.note_relay_log(key, sightings);
+            self.note_filters(key, sightings);
             let is_noted = self.server(key).is_none_or(|it| it.has_hidden_differences || it.same_as.is_some());
             if !is_noted && sighting.current().is_some_and(|it| self.shares_server_id(key, it)) {
                 self.note_hidden_differences(key);

@@ -72,7 +72,7 @@ pub struct Server {
     pub source: Option<InstanceKey>,
     /// Set if this is only another name of that server.
     pub same_as: Option<InstanceKey>,
-    /// Whether it is known only because it has attached itself as a replica. It is not sent our password.
+    /// Whether it is known only because it has attached itself as a replica. It is sent no password, and has no role.
     pub is_untrusted: bool,
     /// Its `server_id` when it last answered.
     pub server_id: u32,
@@ -91,6 +91,8 @@ pub struct Server {
     /// Whether it has skipped or disowned transactions, so that its GTIDs look right and its rows may not be. A
     /// rebuild ends that, or an operator's word.
     pub(crate) has_hidden_differences: bool,
+    /// The filters by which it, or a replica above it, was seen to miss writes. That ends in the same ways.
+    pub(crate) filtered_by: Option<String>,
     /// Whether its GTIDs may stand for different transactions than they do elsewhere.
     pub may_have_diverged: bool,
     /// Whether it was seen without transactions that it once wrote. Only a maintenance or a rebuild ends that: after it has
@@ -120,6 +122,7 @@ pub struct Server {
     /// What it had received before it discarded its relay log, until it has that again or gets a different source.
     pub(crate) discarded: Option<Gtids>,
     /// Until when it may have acknowledged commits; `u64::MAX` while it does. A restart or a repair may turn that off.
+    /// It is in the future while it may have been told to begin.
     pub(crate) acknowledged_until_ms: Option<u64>,
     /// How many replicas acknowledged its commits when it last answered.
     pub(crate) acknowledger_count: u32,
@@ -217,6 +220,9 @@ pub struct Cluster {
     /// Whether the policy makes them wait.
     #[serde(default)]
     pub is_synchronous: bool,
+    /// Whether its replicas must get everything, even if all servers have the same filters.
+    #[serde(default)]
+    pub(crate) forbids_filters: bool,
     #[serde(default)]
     pub protection: Protection,
     /// Whether the policy makes them wait even if no replica can acknowledge.

@@ -81,6 +81,7 @@ impl Registry {
         self.edit(key, |server| {
             server.is_rewound &= !has_succeeded;
             server.has_hidden_differences &= !has_succeeded;
+            server.filtered_by.take_if(|_| has_succeeded);
             let failed = |hold| Hold { reason: "rebuild failed".to_owned(), ..hold };
             server.maintenance = server.maintenance.take().filter(|_| !has_succeeded).map(failed);
         })

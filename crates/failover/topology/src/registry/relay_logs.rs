@@ -6,8 +6,15 @@ use crate::{Gtids, InstanceKey, Thread};
 
 /// By how much two estimates of a server's start may differ: uptimes are whole seconds, and probes take time.
 const START_TOLERANCE_MS: u64 = 5_000;
+/// For how long a replica counts as acknowledging after it was to be told to, whatever older probes say.
+const ORDER_VALID_MS: u64 = 60_000;
 
 impl Registry {
+    /// Notes that a replica is about to be told to acknowledge. The next leader may never see that it does.
+    pub fn expect_acknowledgements(&mut self, key: &InstanceKey, now_ms: u64) {
+        self.edit_if_known(key, |server| server.acknowledged_until_ms = Some(now_ms + ORDER_VALID_MS));
+    }
+
     /// What a replica had received before it discarded its relay log, if it still lacks some of that.
     pub(crate) fn discarded<'a>(&'a self, key: &InstanceKey, sightings: &'a Sightings) -> Option<&'a Gtids> {
         let server = self.server(key)?;
@@ -34,9 +41,10 @@ impl Registry {
         let is_outdated = is_durable && sighting.may_have_started_after(noted_ms);
         let caught_up_ms = is_outdated.then(last_caught_up_ms).flatten().or(server.caught_up_ms);
         let discarded = self.discarded(key, sightings).cloned();
-        let until_ms = match instance.semi_sync.is_replica_enabled {
-            true => Some(u64::MAX),
-            false => server.acknowledged_until_ms.map(|until_ms| until_ms.min(sighting.seen_ms)),
+        let until_ms = match server.acknowledged_until_ms {
+            _ if instance.semi_sync.may_acknowledge() => Some(u64::MAX),
+            Some(u64::MAX) => Some(sighting.seen_ms),
+            until_ms => until_ms,
         };
         let acknowledger_count = instance.semi_sync.clients;
         if discarded != server.discarded

@@ -31,6 +31,8 @@ pub enum Chore {
     Reconnect,
     /// That source answers again, and the replica would not try it for a minute.
     Retry,
+    /// A source refuses the password of a channel that has our replication account.
+    RenewPassword,
     /// What is left of a fence is in the way.
     #[strum(serialize = "lift-fence")]
     AllowPrivilegedWrites,
@@ -69,7 +71,7 @@ impl Chore {
             Self::SemiSync => 3_000,
             Self::Evict => 500,
             Self::Adopt | Self::Restart | Self::AllowPrivilegedWrites | Self::MakeReadOnly => 2_000,
-            Self::Reconnect | Self::Retry => 30_000,
+            Self::Reconnect | Self::Retry | Self::RenewPassword => 30_000,
             Self::Rejoin | Self::MakeWritable | Self::ReleaseCommits | Self::DisconnectReplica => 10_000,
         }
     }
@@ -79,13 +81,13 @@ impl Chore {
 pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(Chore, Task)> {
     let registry = &picture.registry;
     let being_fenced: Vec<_> = registry.active_recoveries().flat_map(|it| &it.fenced).collect();
-    let is_free = |key: &InstanceKey| {
+    let is_idle = |key: &InstanceKey| {
         registry.server(key).is_some_and(|server| {
-            !registry.are_recoveries_disabled()
-                && server.maintenance.is_none()
+            server.maintenance.is_none()
                 && server.cluster.is_some_and(|cluster| registry.active_recovery(cluster).is_none())
         })
     };
+    let is_free = |key: &InstanceKey| is_idle(key) && !registry.are_recoveries_disabled();
     let mut chores = Vec::new();
     for (key, server) in registry.servers() {
         let is_rewound = || {
@@ -109,7 +111,9 @@ pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(
     for cluster in registry.clusters() {
         // We have made its commits wait, so we end that even in a maintenance.
         chores.extend(semi_sync::commit_alone(cluster, picture));
-        chores.extend(semi_sync::keep(cluster, picture, policy).into_iter().filter(|(_, task)| is_free(&task.key)));
+        // Replicas forget to acknowledge when they restart, and operators disable recoveries for just that.
+        let may_keep = |key: &InstanceKey| if cluster.must_wait() { is_idle(key) } else { is_free(key) };
+        chores.extend(semi_sync::keep(cluster, picture, policy).into_iter().filter(|(_, task)| may_keep(&task.key)));
         let task = semi_sync::disconnect_dead(cluster, picture);
         let task = task.filter(|task| cluster.is_selected(&policy.recover_primaries) && is_free(&task.key));
         chores.extend(task.map(|task| (Chore::DisconnectReplica, task)));

@@ -38,6 +38,11 @@ pub(super) fn resume(
         _ if is_recovered(key, picture, policy) && picture.is_stopped_by_harmless(key) => {
             Some((Chore::PassHarmless, vec![Action::PassHarmless(instance.channel()?.name.clone())]))
         }
+        _ if let Some(actions) =
+            renew_password(key, instance, picture).filter(|_| is_recovered(key, picture, policy)) =>
+        {
+            Some((Chore::RenewPassword, actions))
+        }
         _ if has_become_writable(key, server, instance, picture, policy) => {
             Some((Chore::MakeReadOnly, vec![Action::SetReadOnly { grace_ms: Some(policy.grace_ms) }]))
         }
@@ -47,6 +52,21 @@ pub(super) fn resume(
             Some((chore, vec![Action::Reconnect(name)]))
         }
     }
+}
+
+/// Points a replica at its source again, which gives it the configured password. That discards the relay log, so the source
+/// must be there to send it again.
+fn renew_password(key: &InstanceKey, instance: &Instance, picture: &Picture) -> Option<Vec<Action>> {
+    let channel = instance.channel().filter(|it| it.is_denied() && it.has_our_account && it.uses_gtids)?;
+    let source = picture.registry.canonical(channel.source.as_ref()?);
+    let is_safe = channel.applier == Thread::Running
+        && channel.delay_s == 0
+        && picture.verdict(source) == Verdict::Fine
+        && picture.is_member(source)
+        && picture.is_whole(source)
+        && picture.doubt(key, Duty::Follow).is_none();
+    let follow = picture.registry.follow_action(key, &channel.name, source, Resume::Gtids);
+    is_safe.then(|| vec![follow, Action::Start(channel.name.clone())])
 }
 
 fn is_recovered(key: &InstanceKey, picture: &Picture, policy: &Policy) -> bool {

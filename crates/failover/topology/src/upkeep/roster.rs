@@ -5,7 +5,7 @@ use crate::{Cluster, Instance, InstanceKey, Picture, Policy, Reach, Verdict};
 
 type Replica<'a> = (&'a InstanceKey, &'a Instance);
 
-/// The replicas that replicate.
+/// The replicas that answer.
 pub(super) struct Roster<'a> {
     /// How many acknowledgements a commit waits for.
     pub(super) needed: usize,
@@ -34,7 +34,13 @@ impl<'a> Roster<'a> {
         }
 
         let mut roster = Self { needed, fit, spare: Vec::new(), unfit };
-        if !roster.has_enough() {
+        if roster.has_enough() {
+            // What only these had acknowledged would be stuck behind the transaction that has failed.
+            let is_broken = |(key, it): &Replica| {
+                it.channel().is_some_and(|it| it.applier_error.is_some()) && !picture.is_stopped_by_harmless(key)
+            };
+            roster.unfit.extend(replicas(key, picture).filter(|it| !it.1.is_replicating()).filter(is_broken));
+        } else {
             roster.spare = roster.unfit.extract_if(.., |(key, _)| picture.is_last_resort(key)).collect();
         }
         roster

@@ -123,6 +123,8 @@ impl World {
             }
             ["end-maintenance", name] => self.registry.end_maintenance(&key(name)).unwrap(),
             ["accept-data", name] => return self.registry.accept_data(&key(name)).err().map(|it| format!("{it}\n")),
+            ["discover", name] => self.registry.add(&key(name), self.now_ms).unwrap(),
+            ["will-acknowledge", name] => self.registry.expect_acknowledgements(&key(name), self.now_ms),
             ["closed-by-lease", name] => self.registry.note_leases(|it| *it == key(name)),
             ["review"] => return Some(self.review()),
             ["published"] => return Some(self.published()),
@@ -140,7 +142,7 @@ impl World {
                 return Some(text);
             }
             ["heartbeats"] => {
-                let targets = assign(&self.picture(), &OBSERVERS, &self.policy).into_values().flatten();
+                let targets = assign(&self.picture(), &OBSERVERS, OBSERVERS[0], &self.policy).into_values().flatten();
                 return Some(
                     targets.filter(|it| it.heartbeat == Heartbeat::Write).map(|it| format!("{}\n", it.key)).collect(),
                 );
@@ -407,9 +409,12 @@ fn recoveries_that_nobody_acknowledges_do_not_crowd_out_the_newest() {
 /// People's clusters hold such documents. Fields may be added if they have defaults.
 #[test]
 fn documents_of_version_1_are_read() {
-    let votes = ["documents.txt", "documents-1.1.txt", "documents-1.2.txt", "documents-1.3.txt", "documents-1.4.txt"]
-        .map(|name| read_fixture(name).votes);
-    assert_eq!(votes, [vec![], vec![], votes_of_each_kind(), votes_of_each_kind(), votes_of_each_kind()]);
+    for name in ["documents.txt", "documents-1.1.txt"] {
+        assert_eq!(read_fixture(name).votes, []);
+    }
+    for minor in 2..=5 {
+        assert_eq!(read_fixture(&format!("documents-1.{minor}.txt")).votes, votes_of_each_kind());
+    }
 }
 
 fn votes_of_each_kind() -> Vec<RecordedVote> {

@@ -104,6 +104,7 @@ impl Described {
             "required" => it.semi_sync.timeout_ms = SemiSync::TIMEOUT_MS_MAX,
             "durable" => it.semi_sync.timeout_ms = 3_600_000,
             "waiting" => it.semi_sync.waiting = value.parse().unwrap_or(1),
+            "released" => it.semi_sync.unacknowledged = number(),
             "clients" => it.semi_sync.clients = number() as u32,
             "harmless" => it.harmless = Gtids::parse(value).unwrap(),
             "id" => it.server_id = value.bytes().next().unwrap().into(),

@@ -20,6 +20,7 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.probe_timeout", Duration, Served),
     key("failover.stall_timeout", Duration, Served),
     // Recovery.
+    key("failover.allow_filters", TEXTS, Served),
     key("failover.asynchronous", TEXTS, Served),
     key("failover.block_period", Duration, Served),
     key("failover.delay", Duration, Served),

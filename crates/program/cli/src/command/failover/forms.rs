@@ -78,6 +78,9 @@ fn report(cluster: &Value) -> Vec<String> {
         None => format!("{alias}: {primary} takes writes"),
     }];
     lines.push(match cluster["Successor"].as_str() {
+        Some(successor) if cluster["Problems"][0].is_string() => {
+            format!("  if {primary} died now, {successor} would be promoted, unless a problem below prevents that")
+        }
         Some(successor) => format!("  if {primary} died now, {successor} would be promoted"),
         None => format!("  if {primary} died now, nothing would be promoted: {}", text(&cluster["Obstacle"])),
     });

@@ -37,12 +37,14 @@ impl Block<'_, '_> {
             ignored: self.each("ignore", Regex::new),
             never_recovered: self.each("never_recover", Regex::new),
             never_promoted: self.each("never_promote", Regex::new),
-            trusted: self.each("trusted_hosts", Regex::new),
+            trusted: self.trusted(),
+            admits_untrusted: self.has("orchestrator_config") && !self.has("trusted_hosts"),
             aliases: self.aliases(),
             recover_primaries,
             recover_intermediates,
             asynchronous: self.each("asynchronous", ClusterFilter::parse),
             require_semi_sync: self.each("require_semi_sync", ClusterFilter::parse),
+            allow_filters: self.each("allow_filters", ClusterFilter::parse),
             rebuild_diverged: self.each("rebuild_diverged", ClusterFilter::parse),
             delay_ms: span("delay", default.delay_ms),
             recovers_read_only: self.0.flag(&path("orchestrator.recover_read_only")),
@@ -62,6 +64,13 @@ impl Block<'_, '_> {
             detaches_lost: self.flag("orchestrator.detach_lost", default.detaches_lost),
             registration_ttl_ms: span("registration_ttl", default.registration_ttl_ms),
         }
+    }
+
+    fn trusted(self) -> Vec<Regex> {
+        let listed = self.each("trusted_hosts", Regex::new);
+        // Then only a server with a certificate for its name gets as far as a login.
+        let is_verified = self.text("database.tls").is_some_and(|mode| mode.eq_ignore_ascii_case("verified"));
+        if is_verified { Vec::from_iter(Regex::new("")) } else { listed }
     }
 
     fn aliases(self) -> Vec<(Regex, String)> {
