@@ -22,6 +22,7 @@ import applications  # noqa: F401
 import commands  # noqa: F401
 import fencing  # noqa: F401
 import guarantee  # noqa: F401
+import leases  # noqa: F401
 import local_ports  # noqa: F401
 import losses  # noqa: F401
 import obstacles  # noqa: F401
