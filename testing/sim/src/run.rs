@@ -127,6 +127,9 @@ pub async fn run(plan: Plan) -> Result<Summary, Violation> {
     if run.plan.servers >= 3 && run.plan.seed % SCRIPTED_EVERY == SCRIPTED_EVERY - 1 {
         run.cut_off_minorities_in_turn().await?;
     }
+    if run.plan.sabotage == Some(Sabotage::LongLease) {
+        run.cut_off_first_leader().await?;
+    }
     if run.cluster.offloads_all_logs {
         run.hang_leader_then_slow_all_disks().await?;
         // Only now, because its transfers would replace the hung leader, and cause elections among slow disks.
@@ -245,14 +248,26 @@ impl Run {
         servers.sort_by_key(|position| leads(&self.cluster.machines[*position]));
         let size = (servers.len() - 1) / 2;
         for minority in [&servers[..size], &servers[servers.len() - size..]] {
-            let others = (0..self.cluster.machines.len()).filter(|other| !minority.contains(other));
-            let both_ways = |other| minority.iter().flat_map(move |one| [(*one, other), (other, *one)]);
-            let cuts: Vec<_> = others.flat_map(both_ways).collect();
-            self.cluster.cut(&cuts);
-            let end = Instant::now() + SCRIPTED_FAULT;
-            self.wait_until(RECOVERY, |_| Instant::now() >= end, "the time does not pass").await?;
-            self.cluster.mend();
+            self.cut_off(minority).await?;
         }
+        Ok(())
+    }
+
+    /// Waits until an operator has made the first server the leader, and cuts it off.
+    async fn cut_off_first_leader(&mut self) -> Result<(), Violation> {
+        let leads = |run: &Self| run.cluster.machines[0].node().is_some_and(Handle::leads);
+        self.wait_until(RECOVERY, leads, "the first server does not lead").await?;
+        self.cut_off(&[0]).await
+    }
+
+    async fn cut_off(&mut self, minority: &[usize]) -> Result<(), Violation> {
+        let others = (0..self.cluster.machines.len()).filter(|other| !minority.contains(other));
+        let both_ways = |other| minority.iter().flat_map(move |one| [(*one, other), (other, *one)]);
+        let cuts: Vec<_> = others.flat_map(both_ways).collect();
+        self.cluster.cut(&cuts);
+        let end = Instant::now() + SCRIPTED_FAULT;
+        self.wait_until(RECOVERY, |_| Instant::now() >= end, "the time does not pass").await?;
+        self.cluster.mend();
         Ok(())
     }
 

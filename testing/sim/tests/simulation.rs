@@ -323,7 +323,7 @@ fn missed_changes_are_noticed() {
 #[test]
 #[ignore = "it tests the simulator, so it is left to the long run"]
 fn stale_reads_are_noticed() {
-    notices("linearizability", "long-lease", "3", 19);
+    notices("linearizability", "long-lease", "3", 1);
 }
 
 /// The pairs that still reach each other both ways.

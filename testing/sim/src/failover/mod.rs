@@ -348,6 +348,7 @@ impl Run {
                 life.host.spawn(Lease { database: key_of(number), ttl: LEASE_TTL }.hold(node.clone(), access));
                 continue;
             }
+            let is_blind = self.world.lock().variant == Variant::BlindToRelayLogs;
             let every = vec![ClusterFilter::all()];
             let policy = Policy {
                 recover_primaries: every.clone(),
@@ -355,6 +356,8 @@ impl Run {
                 allow_filters: every.clone(),
                 asynchronous: if self.world.lock().is_synchronous { Vec::new() } else { every },
                 block_ms: 0,
+                // Otherwise what the primary was seen with would make up for the blindness.
+                loss_max: if is_blind { u64::MAX } else { 0 },
                 trusted: vec!["^10[.]1[.]".parse().expect("it is a pattern")],
                 ..Policy::default()
             };

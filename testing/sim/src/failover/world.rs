@@ -73,7 +73,7 @@ pub(super) struct World {
     reconnects: BTreeMap<usize, Instant>,
     pub(super) promotions: u64,
     pub(super) violation: Option<Violation>,
-    variant: Variant,
+    pub(super) variant: Variant,
 }
 
 #[derive(Clone)]
@@ -241,6 +241,7 @@ impl World {
                 (channel.receiver, channel.receiver_error) = (Thread::Stopped, None);
             } else if self.variant == Variant::BlindToRelayLogs {
                 (channel.received, channel.is_applier_idle) = (Gtids::default(), true);
+                channel.received_position = channel.applied_position.clone();
             } else if self.variant == Variant::Credulous && is_refused && channel.receiver != Thread::Stopped {
                 let error = ThreadError { code: 2003, text: String::new() };
                 (channel.receiver, channel.receiver_error) = (Thread::Connecting, Some(error));

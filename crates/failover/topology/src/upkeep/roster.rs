@@ -1,11 +1,18 @@
 //! Sorts the replicas of a semi-synchronous primary by whether they should acknowledge its commits.
 
-use super::semi_sync::replicas;
 use crate::{Cluster, Instance, InstanceKey, Picture, Policy, Reach, Verdict};
 
 type Replica<'a> = (&'a InstanceKey, &'a Instance);
 
-/// The replicas that answer.
+/// The replicas of a primary that answer.
+pub(super) fn replicas<'a>(
+    key: &InstanceKey,
+    picture: &'a Picture,
+) -> impl Iterator<Item = (&'a InstanceKey, &'a Instance)> + use<'a> {
+    picture.replicas(key).iter().filter_map(|key| Some((key, picture.current(key)?)))
+}
+
+/// A primary's replicas, by how much their acknowledgements are worth.
 pub(super) struct Roster<'a> {
     /// How many acknowledgements a commit waits for.
     pub(super) needed: usize,

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::Chore;
-use super::roster::Roster;
+use super::roster::{Roster, replicas};
 use crate::history::History;
 use crate::machine::release_applier;
 use crate::{
@@ -15,14 +15,6 @@ const DISCONNECT_MS: u64 = 30_000;
 
 fn task(key: &InstanceKey, action: Action) -> Task {
     Task { key: key.clone(), actions: vec![action] }
-}
-
-/// The replicas of a primary that answer.
-pub(super) fn replicas<'a>(
-    key: &InstanceKey,
-    picture: &'a Picture,
-) -> impl Iterator<Item = (&'a InstanceKey, &'a Instance)> + use<'a> {
-    picture.replicas(key).iter().filter_map(|key| Some((key, picture.current(key)?)))
 }
 
 /// Better replicas come first.
