@@ -5,9 +5,10 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
+use std::time::Duration;
 
 use crate::filled::{Filled, MANAGEMENT, NAME, ask, configuration, manage};
-use crate::running::{Agent, RUNNING, Scratch, free_port, lines_up_to, wait_until};
+use crate::running::{Agent, RUNNING, Scratch, TIMEOUT, free_port, lines_up_to, wait_until};
 use quorate_http::{Declaration, Needs};
 use quorate_protocol::{Access, Resource};
 use serde_json::{Value, json};
@@ -160,11 +161,6 @@ fn a_blocking_query_gets_a_new_index_with_a_new_permission() {
     wait_until("it has found the server", || ask(&client, MANAGEMENT, "GET", "/v1/kv/app/000", "").0 == 200);
     let members = || ask(&client, MANAGEMENT, "GET", "/v1/agent/members", "").1;
     wait_until("it knows the cluster's format", || members().contains("format_finalized"));
-    let waiting = || {
-        let (_, metrics) = ask(&server, MANAGEMENT, "GET", "/v1/agent/metrics?format=prometheus", "");
-        let count = metrics.lines().find_map(|line| line.strip_prefix("consul_rpc_queries_blocking "));
-        count.expect(&metrics).parse::<f64>().unwrap()
-    };
     for (name, agent) in [("server", &server), ("client", &client)] {
         let secret = token(&server, name, "");
         let policy = manage(&server, "GET", &format!("/v1/acl/policy/name/{name}"), Value::Null);
@@ -176,12 +172,19 @@ fn a_blocking_query_gets_a_new_index_with_a_new_permission() {
         let mut seen: u64 = index_of(&agent.ask("GET", &target(0, "1m"), ""));
         let mut rules = String::new();
         for prefix in ["app/0", "app/1", "app/2"] {
-            let before = waiting();
             let mut watch = agent.send("GET", &target(seen, "1m"), "");
-            wait_until("it waits", || waiting() > before);
             rules += &format!("key_prefix \"{prefix}\" {{ policy = \"read\" }}\n");
             let update = format!("/v1/acl/policy/{}", policy["ID"].as_str().unwrap());
-            manage(&server, "PUT", &update, json!({ "Name": name, "Rules": rules }));
+            // Nothing shows when this very query has begun to wait, so the permissions change until it notices.
+            watch.get_ref().set_read_timeout(Some(Duration::from_millis(200))).unwrap();
+            let mut round = 0;
+            wait_until("it answers", || {
+                round += 1;
+                let rules = format!("{rules}key \"other/{round}\" {{ policy = \"read\" }}");
+                manage(&server, "PUT", &update, json!({ "Name": name, "Rules": rules }));
+                watch.get_ref().peek(&mut [0]).is_ok()
+            });
+            watch.get_ref().set_read_timeout(Some(TIMEOUT)).unwrap();
             let mut answer = String::new();
             watch.read_to_string(&mut answer).unwrap();
             assert!(answer.contains(prefix) && index_of(&answer) > seen, "{name} after {seen}: {answer}");
