@@ -155,7 +155,7 @@ fn a_blocking_query_gets_a_new_index_with_a_new_permission() {
     let data = format!("-data-dir={}", scratch.path("client"));
     let client = Agent::start(&["-bind=127.0.0.1", "-node=client", &data, &format!("-retry-join=127.0.0.1:{port}")]);
     // A client agent follows a long list in a different way.
-    for number in (0..10).chain([100, 200]) {
+    for number in (0..10).chain([100, 200, 300]) {
         manage(&server, "PUT", &format!("/v1/kv/app/{number:03}"), json!(1));
     }
     wait_until("it has found the server", || ask(&client, MANAGEMENT, "GET", "/v1/kv/app/000", "").0 == 200);
@@ -171,10 +171,10 @@ fn a_blocking_query_gets_a_new_index_with_a_new_permission() {
         };
         let mut seen: u64 = index_of(&agent.ask("GET", &target(0, "1m"), ""));
         let mut rules = String::new();
+        let update = format!("/v1/acl/policy/{}", policy["ID"].as_str().unwrap());
         for prefix in ["app/0", "app/1", "app/2"] {
             let mut watch = agent.send("GET", &target(seen, "1m"), "");
             rules += &format!("key_prefix \"{prefix}\" {{ policy = \"read\" }}\n");
-            let update = format!("/v1/acl/policy/{}", policy["ID"].as_str().unwrap());
             // Nothing shows when this very query has begun to wait, so the permissions change until it notices.
             watch.get_ref().set_read_timeout(Some(Duration::from_millis(200))).unwrap();
             let mut round = 0;
@@ -190,6 +190,11 @@ fn a_blocking_query_gets_a_new_index_with_a_new_permission() {
             assert!(answer.contains(prefix) && index_of(&answer) > seen, "{name} after {seen}: {answer}");
             seen = index_of(&answer);
         }
+        rules += r#"key "app/300" { policy = "read" }"#;
+        manage(&server, "PUT", &update, json!({ "Name": name, "Rules": rules }));
+        let answer = agent.ask("GET", &target(seen, "10ms"), "");
+        assert!(answer.contains("app/300") && index_of(&answer) > seen, "{name}, granted between two polls: {answer}");
+        seen = index_of(&answer);
         assert_eq!(index_of(&agent.ask("GET", &target(seen, "10ms"), "")), seen, "{name}: it doesn't go back");
     }
 }

@@ -146,8 +146,14 @@ impl Reads {
 
     /// The answer to a query as it is now.
     async fn answer(self: &Arc<Self>, asked: Asked, freshness: Freshness) -> Result<Reply, Refusal> {
-        let changes = asked.permissions.topics().map(|topic| self.store.published().last_change(&topic));
-        let permissions_index = changes.max().unwrap_or(0);
+        let changed = asked.permissions.last_change(&self.store.published());
+        let permissions_index = match changed {
+            // A key is shown or refused, whatever the permissions are, and programs take its index for a `cas`.
+            Some(_) if matches!(asked.query, Query::Key(_)) => 0,
+            // The change may have come after the permissions were looked up.
+            Some(index) if self.acl.has_same_permissions(&asked.permissions).await => index,
+            _ => 0,
+        };
         Ok(Reply::Answered(Answered { permissions_index, ..self.find_answer(asked, freshness).await? }))
     }
 

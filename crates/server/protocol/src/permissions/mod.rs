@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use quorate_acl::Authorizer;
 pub use quorate_acl::{Access, DefaultPolicy, Resource};
-use quorate_state::{ANONYMOUS_TOKEN, Author, Topic};
+use quorate_state::{ANONYMOUS_TOKEN, Author, Index, State, Topic};
 use uuid::Uuid;
 
 pub use filter::{AclFilter, HIDDEN};
@@ -119,6 +119,12 @@ impl Permissions {
     /// The topics that a change of these permissions touches.
     pub fn topics(&self) -> impl Iterator<Item = Topic> + use<> {
         self.accessor().into_iter().flat_map(|accessor| [Topic::Token(accessor), Topic::Rules])
+    }
+
+    /// The last time that these permissions may have changed since their token was created.
+    pub fn last_change(&self, state: &State) -> Option<Index> {
+        let created = state.token(self.accessor()?).map_or(1, |token| token.stamp.created);
+        self.topics().map(|topic| state.last_change(&topic)).max().filter(|&changed| changed > created)
     }
 
     /// Whether the caller has this access to a name. The name makes no difference for a resource without names.

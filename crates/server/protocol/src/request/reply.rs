@@ -124,7 +124,8 @@ pub struct Answered {
     /// Whether a wait ended because the caller's permissions changed. The answer may then differ although its index
     /// doesn't.
     pub has_new_permissions: bool,
-    /// The index of the last change to the caller's token, or to any policy or role; 0 if that is not known.
+    /// The index of the last change to the caller's token, or to any policy or role, since the token was created; 0 if
+    /// there was none, or if that is not known.
     pub permissions_index: Index,
 }
 
@@ -135,12 +136,10 @@ impl Answered {
     }
 
     /// The index to show to a program that has waited for a change after `seen`. Most programs drop an answer with the
-    /// index that they have, so new permissions raise it by one, and it stays there until the data changes.
-    ///
-    /// That hides no change: the permissions changed at that index or later, and this answer is from after that.
+    /// index that they have, and nobody knows with which permissions they got theirs. So a change of permissions counts
+    /// as a change of the answer. That hides no other change, because this answer is from after it.
     pub fn index_after(&self, seen: Index) -> Index {
-        let raised = seen.saturating_add(self.has_new_permissions.into());
-        self.answer.index.max(raised.min(self.permissions_index))
+        if seen == 0 { self.answer.index } else { self.answer.index.max(self.permissions_index) }
     }
 
     /// The answer without its index.

@@ -17,11 +17,8 @@ pub(super) fn replies() -> Vec<(String, Result<Reply, Refusal>)> {
 }
 
 #[test]
-fn new_permissions_raise_the_index_but_never_beyond_their_own() {
-    let seen = [100, 200, 201, 300, 900];
-    assert_eq!(seen.map(|seen| granted().index_after(seen)), [200, 201, 202, 300, 300]);
-    let unchanged = Answered { has_new_permissions: false, ..granted() };
-    assert_eq!(seen.map(|seen| unchanged.index_after(seen)), [200, 200, 201, 300, 300]);
+fn a_change_of_permissions_raises_the_index_of_a_blocking_query() {
+    assert_eq!([0, 200, 300, 900].map(|seen| granted().index_after(seen)), [200, 300, 300, 300]);
 }
 
 #[test]
