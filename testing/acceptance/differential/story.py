@@ -17,7 +17,7 @@ import re
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 
 from compare import Disagreement, IndexPair, Normalizer, View, compare, decoded, in_order, misordered
@@ -262,6 +262,12 @@ class Both:
             watcher.look()
         for watcher in watchers:
             watcher.park()
+        for watcher in watchers:
+            watcher.sent.wait()
+        # A question that arrives after the write is rightly answered at once. Servers take connections in order.
+        for side in self.sides:
+            with closing(Connection(side.connection.host, side.connection.port)) as last:
+                last.request("GET", "/v1/status/leader")
         yield
         for watcher in watchers:
             watcher.join()
@@ -382,6 +388,7 @@ class Watcher:
         self.answer: Answer | None = None
         self.woke, self.seconds = False, 0.0
         self.thread = threading.Thread(target=self._wait, daemon=True)
+        self.sent = threading.Event()
 
     def look(self) -> None:
         """Asks without waiting, for the index to wait from."""
@@ -402,12 +409,13 @@ class Watcher:
         target = f"{self.question}{joint}{since}&wait={int(WATCH_SECONDS * 1000)}ms"
         connection = Connection(self.side.connection.host, self.side.connection.port)
         try:
-            self.answer = connection.request("GET", target, headers=self.headers)
+            self.answer = connection.request("GET", target, headers=self.headers, on_sent=self.sent.set)
             self.seconds = self.answer.seconds
             self.woke = self.seconds < WATCH_SECONDS
         except WireError:
             self.answer = None
         finally:
+            self.sent.set()
             connection.close()
 
     def changed(self) -> bool:

@@ -53,24 +53,25 @@ class Connection:
         body: bytes | None = None,
         headers: list[tuple[str, str]] | None = None,
         chunked: bool = False,
+        on_sent=lambda: None,
     ) -> Answer:
-        """Sends one request and reads its answer. `target` goes out byte for byte."""
+        """Sends one request, calls `on_sent`, and reads the answer. `target` goes out byte for byte."""
         head = encode_head(method, target, f"{self.host}:{self.port}", body, headers or [], chunked)
         payload = encode_chunks(body or b"") if chunked else (body or b"")
         started = time.monotonic()
         reused = self._socket is not None
         try:
-            answer = self._exchange(method, head + payload)
+            answer = self._exchange(method, head + payload, on_sent)
         except WireError as error:
             self.close()
             if not reused or isinstance(error, TimedOut):
                 raise
             # A kept connection may have been closed by the server in the meantime: once more on a new one.
-            answer = self._exchange(method, head + payload)
+            answer = self._exchange(method, head + payload, on_sent)
         answer.seconds = time.monotonic() - started
         return answer
 
-    def _exchange(self, method: str, message: bytes) -> Answer:
+    def _exchange(self, method: str, message: bytes, on_sent) -> Answer:
         if self._socket is None:
             try:
                 self._socket = socket.create_connection((self.host, self.port), self.timeout_seconds)
@@ -82,6 +83,7 @@ class Connection:
         except (BrokenPipeError, ConnectionResetError):
             # A server may answer and close before it has read a large body; that answer is still to be read.
             pass
+        on_sent()
         while True:
             status, reason, headers = self._read_head()
             if status >= 200:
