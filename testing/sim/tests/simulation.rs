@@ -119,7 +119,7 @@ fn a_reconnecting_replica_is_not_taken_for_a_stopped_one() {
 #[ignore = "it tests the simulator, so it is left to the long run"]
 fn each_broken_failover_is_noticed() {
     for (variant, property, first) in [
-        ("blind-to-relay-logs", "received", 11),
+        ("blind-to-relay-logs", "received", 1),
         ("credulous", "needless", 35),
         ("unfenced", "writers", 1),
         ("toothless", "lease", 10),

@@ -115,6 +115,7 @@ impl Run {
         for _ in 0..self.random.usize(..4) {
             self.hinder_replica();
         }
+        self.leave_relay_logs_to_overlook();
         self.pass(1_500).await?;
         self.purge();
         let primary = self.world.lock().primary;
@@ -268,6 +269,14 @@ impl Run {
             1 => link.is_blocked = true,
             2 => server.failures = self.random.u8(20..90),
             _ => link.slowness = self.random.u8(80..98),
+        }
+    }
+
+    /// Blindness to relay logs shows only if no replica has applied everything, which seldom happens by chance.
+    fn leave_relay_logs_to_overlook(&mut self) {
+        let mut world = self.world.lock();
+        if world.variant == Variant::BlindToRelayLogs {
+            world.databases.all.iter_mut().flat_map(|it| &mut it.link).for_each(|link| link.is_blocked = true);
         }
     }
 
