@@ -33,3 +33,4 @@ def lease_has_an_unknown_name(stage: Stage, primary: Database, *_: Database) -> 
     stage.begin()
     hold_lease(stage, primary, name=f"{primary.address}:{primary.port}")
     assert "fences no known server" in str(stage.api("GET", "check"))
+    wait(lambda: stage.metric("clusters_without_failover") == 1, "the metric is 1")

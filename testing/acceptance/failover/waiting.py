@@ -79,7 +79,7 @@ def waiting_commits_take_all_connections(stage: Stage, primary: Database, replic
     pile_up(stage, primary, replica)
 
 
-@scenario("--thread-handling=pool-of-threads", "--thread-pool-stall-limit=10", servers=2, applies=IS_MARIADB)
+@scenario("--thread-handling=pool-of-threads", servers=2, applies=IS_MARIADB)
 def waiting_commits_take_all_threads(stage: Stage, primary: Database, replica: Database) -> None:
     pile_up(stage, primary, replica)
     primary.run("SET GLOBAL thread_pool_stall_limit = DEFAULT")

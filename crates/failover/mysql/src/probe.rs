@@ -127,7 +127,9 @@ impl Probe<'_> {
         if let Some(reserved) = connection.take_if(|it| answers.spare_connections() < 0 && !is_needed(it)) {
             reserved.close().await;
         }
-        if answers.spare_connections() > 0 && !has_waiting_commits && !self.reserves_connection {
+        // A busy primary always has commits that wait.
+        let is_calm = !has_waiting_commits || self.kept().spare.is_none();
+        if answers.spare_connections() > 0 && is_calm && !self.reserves_connection {
             let _ = timeout_at(deadline, self.renew_spare(&mut connection, &instance)).await;
         }
         let mut kept = self.kept();
@@ -192,7 +194,9 @@ impl Probe<'_> {
         let Some(mut connection) = connection else {
             return match self.attempt_anew(verdict, was_hung).await {
                 // Commits must be released even if our password has changed. The reviews report that.
-                Err(failure) if failure.symptom == Symptom::Refusing => self.attempt_with_spare().await.ok_or(failure),
+                Err(failure) if matches!(failure.symptom, Symptom::Refusing | Symptom::TooManyConnections) => {
+                    self.attempt_with_spare().await.ok_or(failure)
+                }
                 result => result,
             };
         };

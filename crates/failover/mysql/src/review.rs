@@ -13,6 +13,14 @@ pub(crate) const VARIABLES: &str = "SHOW GLOBAL VARIABLES \
     'thread_handling', 'thread_pool_stall_limit')";
 /// MariaDB shows its option `init_rpl_role` only as this.
 pub(crate) const STATUS: &str = "SHOW GLOBAL STATUS LIKE 'Rpl_status'";
+/// Makes a thread pool add threads quickly when all of them wait.
+pub(crate) const QUICKEN_THREAD_POOL: &str = "SET GLOBAL thread_pool_stall_limit = 10";
+
+/// Whether commits that wait for a replica would keep our statements from running. The row answers [`VARIABLES`].
+pub(crate) fn has_slow_thread_pool(variables: Row) -> bool {
+    variables.get("thread_handling") == "pool-of-threads"
+        && variables.number::<u64>("thread_pool_stall_limit") > Some(10)
+}
 
 /// The answer to [`VARIABLES`], and the server's answers about the end of its binary log and about its start.
 #[derive(Clone, Copy)]
@@ -140,11 +148,9 @@ pub(crate) fn settings(instance: &Instance, shown: Shown, dialect: Dialect, own:
             semi_sync("wait_point = AFTER_SYNC"),
         ),
         (
-            (sync.is_source_enabled || sync.is_replica_enabled)
-                && variables.get("thread_handling") == "pool-of-threads"
-                && variables.number::<u64>("thread_pool_stall_limit") > Some(10),
+            sync.is_source_enabled && has_slow_thread_pool(variables),
             "commits that wait for a dead replica block its thread pool, and keep Quorate from releasing them",
-            set("thread_pool_stall_limit = 10"),
+            QUICKEN_THREAD_POOL.to_owned(),
         ),
         (
             is_primary && own.replication_account.is_none(),

@@ -1,6 +1,9 @@
 //! Carries out what [upkeep](quorate_topology::upkeep) asks for. Each chore has a task, so none waits for another.
 
+use std::time::Duration;
+
 use quorate_topology::{Action, Chore, InstanceKey, Picture, Registry, Task};
+use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::{Controller, Reservation};
@@ -10,6 +13,9 @@ use crate::error::Error;
 const FAILURE_PAUSE_MS: u64 = 1_000;
 /// The time before which a chore is not tried again while it runs.
 const UNDER_WAY: u64 = u64::MAX;
+/// How often a forgotten primary is told to stop waiting for replicas, and the pause in between.
+const RELEASE_ATTEMPTS: u32 = 20;
+const RELEASE_PAUSE: Duration = Duration::from_secs(3);
 
 impl Controller {
     pub(super) fn start_chores(&self, chores: Vec<(Chore, Task)>, picture: &Picture) {
@@ -44,14 +50,20 @@ impl Controller {
         for cluster in forgotten.filter(|it| it.may_go_alone()) {
             let this = self.clone();
             let key = cluster.primary.clone();
-            self.spawn(async move {
-                match this.act(&key, &Action::SetSemiSyncSource(false)).await {
-                    Ok(_) => {
-                        info!(server = %key, "commits no longer wait for a replica, since the cluster is forgotten")
-                    }
-                    Err(error) => warn!(%error, "the commits of a forgotten primary may still wait for a replica"),
-                }
-            });
+            self.spawn(async move { this.release(&key).await });
+        }
+    }
+
+    async fn release(&self, key: &InstanceKey) {
+        for _ in 0..RELEASE_ATTEMPTS {
+            match self.act(key, &Action::SetSemiSyncSource(false)).await {
+                Ok(_) => return info!(server = %key, "commits no longer wait, since the cluster is forgotten"),
+                Err(error) => warn!(%error, "the commits of a forgotten primary may still wait for a replica"),
+            }
+            sleep(RELEASE_PAUSE).await;
+            if self.registry().server(key).is_some() {
+                return;
+            }
         }
     }
 

@@ -31,7 +31,8 @@ use crate::metrics::Metrics;
 use crate::progress::Moves;
 use crate::settings::Settings;
 
-/// The first format that only releases read which end a primary's wait for a dead replica.
+/// Clusters are made semi-synchronous from this format on. A release with an older one would leave a primary waiting
+/// for a dead replica, so going back to that must be ruled out first.
 const FORMAT_OF_SEMI_SYNC: Format = 18;
 
 /// What outlasts a term.
@@ -67,7 +68,7 @@ struct Inner {
     moves: Moves,
     /// The format that was active at the last change.
     format: AtomicU8,
-    /// The policy while any server may still go back to a release that would leave commits waiting for a dead replica.
+    /// The policy until [`FORMAT_OF_SEMI_SYNC`] is active.
     provisional_policy: Policy,
 }
 

@@ -25,7 +25,7 @@ impl Controller {
         sleep(FIRST_REVIEW).await;
         loop {
             let picture = self.picture();
-            let shared = self.shared_problems().into_iter().next();
+            let shared = self.missing_hooks().into_iter().next();
             let mut obstacles = BTreeMap::new();
             for cluster in picture.registry.clusters().filter(|it| it.is_selected(&self.policy().recover_primaries)) {
                 let obstacle = match &shared {
@@ -41,9 +41,13 @@ impl Controller {
 
     /// What would make the failover of any cluster fail, or unsafe.
     pub fn shared_problems(&self) -> Vec<String> {
+        self.missing_hooks().into_iter().chain(self.idle_leases()).collect()
+    }
+
+    /// A sentence for each lease that fences no known server.
+    fn idle_leases(&self) -> Vec<String> {
         let state = self.node().reads().view_now(&Caller::itself(), Consistency::STALE);
-        let leases = state.iter().flat_map(|state| lease::of_unknown_servers(state, &self.registry()));
-        self.missing_hooks().into_iter().chain(leases).collect()
+        state.map(|state| lease::of_unknown_servers(&state, &self.registry())).unwrap_or_default()
     }
 
     async fn unmet_requirement(&self, cluster: &Cluster, picture: &Picture) -> Option<String> {
@@ -66,7 +70,8 @@ impl Controller {
                 |id| picture.registry.cluster(id).filter(|it| it.is_selected(&self.policy().recover_primaries));
             wanted.filter_map(move |(id, it)| Some(format!("{}: {}", cluster(*id)?.alias, it.text)))
         };
-        let unready: Vec<_> = lines(Problem::NO_FAILOVER).chain(self.idle_filters(picture)).collect();
+        let mistakes = self.idle_filters(picture).chain(self.idle_leases());
+        let unready: Vec<_> = lines(Problem::NO_FAILOVER).chain(mistakes).collect();
         self.metrics().unready.set(unready.len() as f64);
         self.memory().unready = lines(Problem::NO_WRITES).chain(unready).collect();
     }

@@ -4,6 +4,7 @@ use quorate_topology::WaitRules;
 
 use super::{Actor, Outcome};
 use crate::dialect::VARIABLES;
+use crate::review;
 
 impl Actor<'_> {
     /// Switches one side, which has one of these two names.
@@ -40,6 +41,9 @@ impl Actor<'_> {
 
     /// The switch comes last, so that no commit waits under the old rules.
     pub(super) async fn require_semi_sync(&mut self) -> Outcome {
+        if review::has_slow_thread_pool(self.connection.query(review::VARIABLES).await?.transposed().first()) {
+            self.connection.run(review::QUICKEN_THREAD_POOL).await?;
+        }
         self.set_wait_rules(WaitRules::REQUIRED).await?;
         self.set_semi_sync(["source", "master"], true).await
     }

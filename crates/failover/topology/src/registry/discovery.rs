@@ -67,7 +67,9 @@ impl Registry {
         let is_trusted = self.server(key).is_some_and(|server| !server.is_untrusted);
         let sources = instance.channels.iter().filter_map(|channel| channel.source.as_ref());
         let members = instance.group.iter().flat_map(|group| &group.members);
-        let configured = sources.chain(members).chain(&instance.own_name).map(|name| (name, true));
+        // Where an untrusted replica may be promoted, it becomes a source without any administrator.
+        let sources: Vec<_> = sources.filter(|name| !policy.admits_untrusted || self.server(name).is_none()).collect();
+        let configured = sources.into_iter().chain(members).chain(&instance.own_name).map(|name| (name, true));
         for (name, is_configured) in configured.chain(instance.replicas.iter().map(|name| (name, false))) {
             let known = self.server(name).or_else(|| self.server(self.canonical(name)));
             if known.is_some_and(|server| !server.is_untrusted) || is_listed(&policy.ignored, name) {

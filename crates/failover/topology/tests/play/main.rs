@@ -160,8 +160,11 @@ impl World {
         for mut words in lines.iter().map(|line| line.split_whitespace()) {
             let name = words.next().unwrap();
             let server = self.servers.entry(key(name)).or_insert_with(|| Described::new(name));
-            words.for_each(|word| server.set(word));
-            self.registry.add(&key(name), self.now_ms).unwrap();
+            let (undiscovered, words): (Vec<_>, Vec<_>) = words.partition(|word| *word == "undiscovered");
+            words.into_iter().for_each(|word| server.set(word));
+            if undiscovered.is_empty() {
+                self.registry.add(&key(name), self.now_ms).unwrap();
+            }
         }
         (0..3).for_each(|_| self.observe());
     }
@@ -182,6 +185,7 @@ impl World {
             ("asynchronous", _) => self.policy.asynchronous = vec![ClusterFilter::all()],
             ("alias", pattern) => self.policy.aliases.push((pattern.parse().unwrap(), "shop".to_owned())),
             ("trusts", pattern) => self.policy.trusted.push(pattern.parse().unwrap()),
+            ("admits-untrusted", _) => self.policy.admits_untrusted = true,
             ("lag-max", seconds) => self.policy.promotion_lag_max_s = seconds.parse().ok(),
             ("only-co-primary", _) => self.policy.promotes_only_co_primary = true,
             ("same-datacenter", _) => self.policy.reach = Reach::Datacenter,

@@ -70,7 +70,7 @@ impl Block<'_, '_> {
         let listed = self.each("trusted_hosts", Regex::new);
         // Then only a server with a certificate for its name gets as far as a login.
         let is_verified = self.text("database.tls").is_some_and(|mode| mode.eq_ignore_ascii_case("verified"));
-        if is_verified { Vec::from_iter(Regex::new("")) } else { listed }
+        if is_verified && listed.is_empty() { Vec::from_iter(Regex::new("")) } else { listed }
     }
 
     fn aliases(self) -> Vec<(Regex, String)> {
