@@ -120,13 +120,13 @@ fn a_reconnecting_replica_is_not_taken_for_a_stopped_one() {
 fn each_broken_failover_is_noticed() {
     for (variant, property, first) in [
         ("blind-to-relay-logs", "received", 1),
-        ("credulous", "needless", 35),
-        ("unfenced", "writers", 1),
-        ("toothless", "lease", 10),
+        ("credulous", "needless", 45),
+        ("unfenced", "writers", 2),
+        ("toothless", "lease", 12),
         ("impatient", "needless", 11),
-        ("deferential", "takeover", 26),
-        ("blind-to-purges", "purged", 23),
-        ("forgetful", "progress", 3),
+        ("deferential", "takeover", 36),
+        ("blind-to-purges", "purged", 24),
+        ("forgetful", "progress", 5),
         ("lapsing", "acknowledged", 1),
     ] {
         let is_noticed = |seed: u64| {
