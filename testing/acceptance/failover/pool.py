@@ -20,8 +20,8 @@ IDS = itertools.count(10**9)
 class Pool:
     """A thread for each connection. Its rows are counted with the stage's."""
 
-    def __init__(self, stage: Stage, address: Callable[[], tuple[str, int]], size: int = 8) -> None:
-        self.stage, self.address = stage, address
+    def __init__(self, stage: Stage, address: Callable[[], tuple[str, int]], size: int = 8, pause: float = PAUSE_SECONDS) -> None:
+        self.stage, self.address, self.pause = stage, address, pause
         self.rows: list[list[Row]] = [[] for _ in range(size)]
         self._stop = threading.Event()
         self._engine = sqlalchemy.create_engine(
@@ -62,7 +62,7 @@ class Pool:
         return pymysql.connect(host=host, port=port, user="pooled", read_timeout=SECONDS_MAX)
 
     def _run(self, rows: list[Row]) -> None:
-        while not self._stop.wait(PAUSE_SECONDS):
+        while not self._stop.wait(self.pause):
             with contextlib.suppress(sqlalchemy.exc.DBAPIError), self._engine.connect() as session:
                 port = session.exec_driver_sql("SELECT @@port").scalar()
                 id, sent = next(IDS), time.monotonic()

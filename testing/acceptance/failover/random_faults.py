@@ -22,7 +22,8 @@ FAULTS = int(os.environ.get("DATABASE_FAULTS", "0"))
 # Each scenario has a process of its own, which inherits this.
 SEED = int(os.environ.setdefault("SEED", str(random.SystemRandom().randrange(2**32))))
 TOPOLOGIES = 4
-POOL_SIZE = 2
+# Four topologies must fit on two cores. The other clients write five times as often.
+POOL = {"size": 2, "pause": 0.1}
 # What a fourth server may be.
 EXTRAS = [None, "replica", "chained replica", "delayed replica"]
 
@@ -55,8 +56,8 @@ def play(stage: Stage, draw: random.Random, extra: str | None, count: int) -> No
     drawn = f"SEED={SEED}: {extra or 'three servers'}"
     set_up(stage, extra)
     router = local_ports.begin(stage)
-    pools = [local_ports.pool_at(stage, router, size=POOL_SIZE)]
-    pools += [Pool(stage, lambda find=find: find(stage), POOL_SIZE) for find in (by_key, by_name)]
+    pools = [local_ports.pool_at(stage, router, **POOL)]
+    pools += [Pool(stage, lambda find=find: find(stage), **POOL) for find in (by_key, by_name)]
     try:
         with contextlib.ExitStack() as running:
             for pool in pools:
