@@ -8,7 +8,7 @@ use strum::{IntoStaticStr, VariantArray};
 
 use crate::{
     ChannelOptions, Events, Gtids, Instance, InstanceKey, Position, PromotionRule, Protection, RecordedVote, Resume,
-    SemiSync,
+    SemiSync, Sighting,
 };
 
 /// The most lines in the log of a recovery. Beyond that, those in the middle are dropped.
@@ -304,6 +304,12 @@ pub(crate) enum Step {
 }
 
 impl Recovery {
+    /// The failed server's first answer after its failure. That probe may have begun before this recovery.
+    pub(crate) fn comeback<'a>(&self, sighting: &'a Sighting) -> Option<&'a Instance> {
+        let since_ms = self.last_seen.as_ref().map_or(self.started_ms, |(seen_ms, _)| *seen_ms);
+        sighting.comeback.as_ref().filter(|(at_ms, _)| *at_ms > since_ms).map(|(_, instance)| &**instance)
+    }
+
     /// How it has ended, for people.
     pub fn outcome(&self) -> String {
         match (&self.failure, &self.successor) {

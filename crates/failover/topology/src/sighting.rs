@@ -111,11 +111,6 @@ impl Sighting {
         })
     }
 
-    /// Its first answer after a failure, if that came after this time.
-    pub(crate) fn comeback_after(&self, since_ms: u64) -> Option<&Instance> {
-        self.comeback.as_ref().filter(|(at_ms, _)| *at_ms > since_ms).map(|(_, instance)| &**instance)
-    }
-
     /// Takes the answer to a probe that began at `at_ms`.
     pub(crate) fn see(&mut self, new: &Arc<Instance>, at_ms: u64, now_ms: u64) {
         let old = self.instance.replace(new.clone());

@@ -124,8 +124,7 @@ impl Recovery {
     fn reused_gtids(&self, candidate: &Instance, round: &Round) -> Option<u64> {
         let Picture { registry, sightings, .. } = round.picture;
         registry.reused_gtids(&self.failed, &candidate.executed, sightings).or_else(|| {
-            let first =
-                sightings.get(&self.failed)?.comeback_after(self.started_ms).filter(|it| self.is_rewound(it))?;
+            let first = self.comeback(sightings.get(&self.failed)?).filter(|it| self.is_rewound(it))?;
             Some(round.picture.instance(&self.failed)?.executed.beyond(&first.executed))
         })
     }

@@ -288,7 +288,7 @@ impl Recovery {
             return Ok(());
         }
         let failed = self.failed.clone();
-        if !sighting.and_then(|it| it.comeback_after(self.started_ms)).is_some_and(|it| self.is_rewound(it)) {
+        if !sighting.and_then(|it| self.comeback(it)).is_some_and(|it| self.is_rewound(it)) {
             return Err(format!("{failed} works again").into());
         }
         self.say(

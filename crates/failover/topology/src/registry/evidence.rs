@@ -127,7 +127,7 @@ impl Registry {
         let waited = instance.executed_at_start.as_ref().filter(|_| has_restarted).unwrap_or(&instance.executed);
         let waited = recovery.had_all_acknowledged.then_some(waited);
         // Somebody has ended their wait, unless that was a fence.
-        let first = sightings[key].comeback_after(recovery.started_ms).filter(|it| !it.is_read_only && !has_restarted);
+        let first = recovery.comeback(&sightings[key]).filter(|it| !it.is_read_only && !has_restarted);
         let released = first
             .zip(recovery.last_seen.as_ref())
             .map_or(0, |(first, (_, before))| first.semi_sync.unacknowledged.saturating_sub(before.unacknowledged));

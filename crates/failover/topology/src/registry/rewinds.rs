@@ -51,7 +51,7 @@ impl Registry {
     pub(super) fn has_returned_writable_with_less(&self, key: &InstanceKey, sightings: &Sightings) -> bool {
         let recovery = self.replacement_of(key).filter(|_| self.is_deposed(key));
         let Some((recovery, sighting)) = recovery.zip(sightings.get(key)) else { return false };
-        let Some(first) = sighting.comeback_after(recovery.started_ms) else { return false };
+        let Some(first) = recovery.comeback(sighting) else { return false };
         let has_restarted = recovery.last_seen.as_ref().is_some_and(|it| sighting.may_have_started_after(it.0));
         let kept = first.executed_at_start.as_ref().filter(|_| has_restarted).unwrap_or(&first.executed);
         !first.is_read_only && recovery.has_sent_more_than(kept, first)
