@@ -58,6 +58,7 @@ CORE += [
     "semi-sync", "chain-loses-middle", "quorate-cut-off", "both-crash-and-replica-returns-first", "gap-in-second-domain",
     "planned-changes", "votes-and-acknowledgements", "route-follows", "route-leaves-frozen-primary", "route-outlasts-quorum",
     "primary-goes-on-alone", "privileges-are-flushed-everywhere", "rebuilt-server-lacks-rows",
+    "remote-client-waits-for-a-local-one-too",
 ] * IS_MARIADB  # fmt: skip
 
 

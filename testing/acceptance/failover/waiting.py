@@ -1,11 +1,13 @@
 """What can happen to commits that wait for a replica, and to those of a primary that goes on alone."""
 
+import concurrent.futures
 import contextlib
 import threading
 import time
 
 import pymysql
 from admission import check_says, wait_for_spare_connections
+from applications import begin_with_account
 from commands import Operator
 from databases import IS_MARIADB, Database, wait
 from guarantee import waits
@@ -51,6 +53,26 @@ def killed_query_is_counted_as_lost(stage: Stage, old: Database, *_: Database) -
     wait(lambda: any(row.database is old and row.acknowledged > since for row in stage.writers.rows), "it is acknowledged")
     stage.network.heal()
     wait(lambda: last_recovery(stage)["LostTransactions"] == 1, "the loss is reported")
+
+
+@scenario(applies=IS_MARIADB)
+def remote_client_waits_for_a_local_one_too(stage: Stage, old: Database, *_: Database) -> None:
+    """The first of a group commit waits for all of them. If only that one is killed, the others are told of success."""
+    begin_with_account(stage)
+    stage.writers.stop(old)
+    old.run("SET GLOBAL binlog_commit_wait_count = 2, binlog_commit_wait_usec = 60000000")
+    remote, local = pymysql.connect(host=old.address, port=old.port, user="pooled", autocommit=True), old.connect("app")
+    background = concurrent.futures.ThreadPoolExecutor()
+    background.submit(remote.query, "INSERT INTO test.t (id) VALUES (-1)")
+    wait(lambda: any(it["State"] == "Commit" for it in old.read("SHOW PROCESSLIST") if it["User"] == "pooled"), "it commits")
+    faults = split({old.name}, stage.network.hosts.keys() - {old.name})
+    since = time.monotonic()
+    stage.network.set_faults(faults)
+    second = background.submit(local.query, "INSERT INTO test.t (id) VALUES (-2)")
+    stage.writers.first_row(since)
+    assert waiting_sessions(old) == [remote.thread_id()]
+    stage.network.heal()
+    assert isinstance(second.exception(), pymysql.OperationalError), "the local client was told of success"
 
 
 def pile_up(stage: Stage, primary: Database, replica: Database) -> None:

@@ -34,6 +34,7 @@ impl Actor<'_> {
         let statement = format!("SET GLOBAL {name} = ON");
         let Some(grace) = grace else { return self.connection.run(&statement).await };
         let Self { settings, connector, key, connection, notes, .. } = self;
+        let closer = connection.id;
         let killing = async {
             sleep(grace).await;
             loop {
@@ -42,7 +43,7 @@ impl Actor<'_> {
                     Err(failure) if grace.is_zero() && failure.symptom == Symptom::TooManyConnections => {
                         sleep(POLL).await
                     }
-                    second => return kill_writers(&mut second?, connector, key, settings, notes).await,
+                    second => return kill_writers(&mut second?, closer, connector, key, settings, notes).await,
                 }
             }
         };
@@ -210,9 +211,11 @@ impl Actor<'_> {
     }
 }
 
-/// Kills the sessions that may keep `read_only` from taking effect. Only a failure ends this.
+/// Kills the sessions that may keep `read_only` from taking effect. `closer` is the one that sets it. Only a failure ends
+/// this.
 async fn kill_writers(
     connection: &mut Connection,
+    closer: u64,
     connector: &Connector,
     key: &InstanceKey,
     settings: &Settings,
@@ -224,14 +227,22 @@ async fn kill_writers(
     loop {
         let is_late = since.elapsed() > IDLE_HOLDER_TIMEOUT;
         let list = connection.sessions().await?;
+        // Whoever joins a group commit whose first is killed gets a success that no replica has confirmed. So new writes
+        // must be held back by now, and idle sessions go too, since they may have a transaction open.
+        let has_waiting_commits = sessions(&list).any(Session::waits_for_replica);
+        let holds_back_writes = sessions(&list).any(|it| it.id() == closer && it.waits_for_lock());
+        if has_waiting_commits && !holds_back_writes && !is_late {
+            sleep(POLL).await;
+            continue;
+        }
         for session in in_order_of_killing(&list).filter(|it| it.is_client(settings) || it.is_heartbeat()) {
-            if (session.may_be_writing() || is_late) && killed.insert(session.id()) {
+            if (session.may_be_writing() || has_waiting_commits || is_late) && killed.insert(session.id()) {
                 notes.push(format!("killed {}", session.name()));
                 kill(connection, session.id()).await?;
             }
         }
         // In MySQL a killed commit goes on waiting. No client is left to be acknowledged, and new ones wait for the guard.
-        if is_late && sessions(&list).any(Session::waits_for_replica) {
+        if is_late && has_waiting_commits {
             match guard.as_ref().map(|guard| guard.id) {
                 None => guard = request_global_lock(connector, key).await.ok(),
                 Some(id) if sessions(&list).any(|it| it.id() == id && it.waits_for_global_lock()) => {

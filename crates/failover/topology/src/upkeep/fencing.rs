@@ -48,7 +48,12 @@ pub(super) fn close(
 
 /// Disconnects the clients of the primaries that have just been replaced.
 pub(super) fn evictions(picture: &Picture) -> impl Iterator<Item = (Chore, Task)> {
-    let is_due = |key: &&InstanceKey| picture.current(key).is_some_and(|it| !picture.is_successor(key, it));
+    // If a client is killed while it waits for a replica, MariaDB reports success to the others in its group commit.
+    // Only a fence kills them all.
+    let is_read_only_replica = |it: &Instance| it.is_read_only && !it.channels.is_empty();
+    let is_safe = move |it: &Instance| !it.semi_sync.is_source_enabled || it.is_fenced() || is_read_only_replica(it);
+    let is_due =
+        move |key: &&InstanceKey| picture.current(key).is_some_and(|it| is_safe(it) && !picture.is_successor(key, it));
     let task = |key: &InstanceKey| Task { key: key.clone(), actions: vec![Action::KillRemoteClients] };
     picture.evicting.iter().filter(is_due).map(move |key| (Chore::Evict, task(key)))
 }
