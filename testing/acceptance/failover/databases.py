@@ -65,13 +65,13 @@ if FLAVOR == "mysql-5.7":
     OPTIONS += [f"--plugin-dir={CONDA}/lib/plugin", f"--lc-messages-dir={CONDA}/share/mysql"]
 
 
-def wait(condition, what: str, seconds: float = SECONDS_MAX):
+def wait(condition, what: str, seconds: float = SECONDS_MAX, interval: float = 0.02):
     """Waits until `condition` returns something true, and returns that."""
     give_up = time.monotonic() + seconds
     while not (found := condition()):
         if time.monotonic() > give_up:
             raise ServerError(f"not within {seconds} s: {what}")
-        time.sleep(0.02)  # polling interval; the loop ends on a condition
+        time.sleep(interval)  # polling interval; the loop ends on a condition
     return found
 
 

@@ -22,8 +22,8 @@ FAULTS = int(os.environ.get("DATABASE_FAULTS", "0"))
 # Each scenario has a process of its own, which inherits this.
 SEED = int(os.environ.setdefault("SEED", str(random.SystemRandom().randrange(2**32))))
 TOPOLOGIES = 4
-# Four topologies must fit on two cores. The other clients write five times as often.
-POOL = {"size": 2, "pause": 0.1}
+# Four topologies must fit on two cores. The other clients write fifteen times as often.
+POOL = {"size": 2, "pause": 0.3}
 # What a fourth server may be.
 EXTRAS = [None, "replica", "chained replica", "delayed replica"]
 

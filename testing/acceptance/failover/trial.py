@@ -11,13 +11,15 @@ import pymysql
 from databases import IS_MARIADB, Database, wait, worded
 from lib.network import split
 from scenarios import at
+from server import ServerError
 from stage import ALIAS, Stage, call
 
 # A fault lasts up to this long: less than it takes to notice, or more.
 SECONDS_MAX = 5
 # An uptime leaves the start open by two seconds, and the primary is probed once a second.
 UPTIME_SECONDS_MIN = 4
-SETTLE_SECONDS_MAX = 90
+# Each look asks every server, or for all rows, and takes the processor from those that are starting.
+SETTLING = {"seconds": 90, "interval": 0.4}
 
 
 class Trial:
@@ -184,7 +186,12 @@ class Trial:
     def is_stuck(self, database: Database) -> bool:
         """Whether it can't come back by itself. `check` then advises a rebuild."""
         # A server that has just started may miss a probe's timeout.
-        wait(lambda: call(self.stage.leader().api, "POST", f"refresh/{at(database)}")[0] == 200, f"{database} answers a probe")
+        refresh = lambda: call(self.stage.leader().api, "POST", f"refresh/{at(database)}")
+        try:
+            wait(lambda: refresh()[0] == 200, f"{database} answers a probe")
+        except ServerError as error:
+            error.add_note(f"a further probe says: {refresh()}")
+            raise
         (report,) = self.stage.api("GET", f"check/{ALIAS}")["Details"]
         return database in self.emptied or any(f"rebuild -i {database}" in risk for risk in report["Risks"])
 
@@ -192,7 +199,8 @@ class Trial:
         """Waits until Quorate has put all in order, and rebuilds the servers that it has to leave out."""
         stage = self.stage
 
-        def is_settled() -> bool:
+        def next_step() -> bool | tuple[Database, Database]:
+            """True if all is in order; a server to rebuild with its donor; or False while Quorate has more to do."""
             stage.api("POST", "ack-all-recoveries?comment=next")
             is_busy = stage.api("GET", f"active-cluster-recovery/{ALIAS}")
             writable = [it for it in stage.databases if it.is_writable()]
@@ -203,10 +211,15 @@ class Trial:
             outside = [it for it in self.others() if it not in inside]
             donor = next((it for it in inside if it.follows(self.primary) and not it.channel()["SQL_Delay"]), None)
             if stuck := next(filter(self.is_stuck, outside), None):
-                self.rebuild(stuck, donor or self.primary)
+                return stuck, donor or self.primary
             return not outside and stage.known() == len(stage.databases)
 
-        wait(is_settled, "one server is writable and the others follow it", SETTLE_SECONDS_MAX)
+        # The operator's work doesn't count against Quorate's time. No server should need it twice.
+        rebuilt = set()
+        while (step := wait(next_step, "one server is writable and the others follow it", **SETTLING)) is not True:
+            assert step[0] not in rebuilt, f"{step[0]} needs a second rebuild"
+            rebuilt.add(step[0])
+            self.rebuild(*step)
         stage.writers.first_row(time.monotonic())
 
     def check(self) -> None:
@@ -215,6 +228,6 @@ class Trial:
         missing = promised - self.primary.ids()
         assert not missing, f"{self.primary} lacks the acknowledged rows {sorted(missing)}"
         for replica in self.others():
-            wait(lambda it=replica: promised <= it.ids(), f"{replica} has all acknowledged rows", SETTLE_SECONDS_MAX)
+            wait(lambda it=replica: promised <= it.ids(), f"{replica} has all acknowledged rows", **SETTLING)
         wait(lambda: self.primary.value("SELECT @@rpl_semi_sync_master_enabled") in (1, "ON"), "it is semi-synchronous")
         self.stage.wait_until_protected()
