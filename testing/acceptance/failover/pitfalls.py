@@ -210,7 +210,7 @@ def replica_locked_out(stage: Stage, old: Database, replica: Database, other: Da
     wait(lambda: replica.ids() == old.ids(), "the replica catches up")
     # By default, MySQL gives up after ten tries. A replica that has stopped trying can't confirm the primary's death.
     tries = "" if IS_MARIADB else ", MASTER_RETRY_COUNT = 86400"
-    replica.run("STOP SLAVE", f"CHANGE MASTER TO MASTER_PASSWORD = 'wrong', MASTER_CONNECT_RETRY = 1{tries}", "START SLAVE")
+    replica.run("STOP SLAVE", f"CHANGE MASTER TO MASTER_USER = 'nobody', MASTER_CONNECT_RETRY = 1{tries}", "START SLAVE")
     stage.writers.write(old, 1000)
     stage.api("POST", f"refresh/{at(old)}")
     stage.strike(old, old.kill)
