@@ -227,8 +227,8 @@ async fn kill_writers(
     loop {
         let is_late = since.elapsed() > IDLE_HOLDER_TIMEOUT;
         let list = connection.sessions().await?;
-        // Whoever joins a group commit whose first is killed gets a success that no replica has confirmed. So new writes
-        // must be held back by now, and idle sessions go too, since they may have a transaction open.
+        // If the leader of a group commit is killed, the other sessions in it report a success that no replica has
+        // confirmed. So new writes must be held back first, and idle sessions go too: they may have a transaction open.
         let has_waiting_commits = sessions(&list).any(Session::waits_for_replica);
         let holds_back_writes = sessions(&list).any(|it| it.id() == closer && it.waits_for_lock());
         if has_waiting_commits && !holds_back_writes && !is_late {
