@@ -272,6 +272,7 @@ impl Registry {
             is_synchronous: false,
             forbids_filters: false,
             protection: Protection::Off,
+            waits_since_s: None,
             requires_semi_sync: false,
             has_met_requirement: false,
             durable_wait_count: None,

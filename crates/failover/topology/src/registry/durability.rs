@@ -21,6 +21,12 @@ impl Cluster {
     pub fn may_go_alone(&self) -> bool {
         self.is_synchronous && !self.requires_semi_sync
     }
+
+    /// Whether an answer of its primary is from before commits began to wait. A new leader may get only such an answer.
+    pub(crate) fn has_waited_since(&self, answer: &Instance) -> bool {
+        let is_older = |(started_s, uptime_s)| answer.started_s == Some(started_s) && answer.uptime_s <= uptime_s;
+        self.protection.is_on() && !answer.semi_sync.is_in_force() && self.waits_since_s.is_some_and(is_older)
+    }
 }
 
 impl Registry {
@@ -33,11 +39,15 @@ impl Registry {
             cluster.forbids_filters = cluster.is_synchronous && !cluster.is_selected(&policy.allow_filters);
         });
         let Some((sighting, primary)) = sightings.get(&key).and_then(|it| Some((it, it.current()?))) else { return };
-        let Some(cluster) = self.cluster(id) else { return };
+        let Some(cluster) = self.cluster(id).filter(|it| !it.has_waited_since(primary)) else { return };
         let protection = self.next_protection(cluster, sighting, primary, sightings, policy);
         let is_released = cluster.protection == Protection::Ending;
         let sync = &primary.semi_sync;
         self.edit_cluster(id, |cluster| {
+            let is_same_process = |(started_s, _): &(u64, u64)| primary.started_s == Some(*started_s);
+            let earlier = cluster.waits_since_s.filter(|since| cluster.protection.is_on() && is_same_process(since));
+            let now = primary.started_s.filter(|_| sync.is_in_force()).map(|started_s| (started_s, primary.uptime_s));
+            cluster.waits_since_s = earlier.or(now).filter(|_| protection.is_on());
             cluster.protection = protection;
             cluster.has_met_requirement =
                 cluster.requires_semi_sync && (cluster.has_met_requirement || sync.is_required());

@@ -225,6 +225,10 @@ pub struct Cluster {
     pub(crate) forbids_filters: bool,
     #[serde(default)]
     pub protection: Protection,
+    /// When its primary's process started, and the uptime at which its commits were first seen to wait. Both are by that
+    /// server's clock, since those of leaders differ.
+    #[serde(default)]
+    pub(crate) waits_since_s: Option<(u64, u64)>,
     /// Whether the policy makes them wait even if no replica can acknowledge.
     #[serde(default)]
     pub requires_semi_sync: bool,

@@ -149,7 +149,7 @@ impl Registry {
             (it.primary, it.is_confirmed, it.is_left_read_only) = (successor.clone(), true, false);
             it.was_semi_sync = recovery.was_semi_sync;
             it.awaits_semi_sync = recovery.was_semi_sync && !recovery.is_synchronous;
-            it.protection = recovery.protection.clone();
+            (it.protection, it.waits_since_s) = (recovery.protection.clone(), None);
         });
         self.edit_if_known(successor, |it| (it.source, it.downtime, it.standing) = (None, None, Standing::Member));
         for key in &recovery.fenced {

@@ -416,7 +416,7 @@ fn documents_of_version_1_are_read() {
     for name in ["documents.txt", "documents-1.1.txt"] {
         assert_eq!(read_fixture(name).votes, []);
     }
-    for minor in 2..=5 {
+    for minor in 2..=6 {
         assert_eq!(read_fixture(&format!("documents-1.{minor}.txt")).votes, votes_of_each_kind());
     }
 }
