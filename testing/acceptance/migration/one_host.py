@@ -70,7 +70,9 @@ class Cluster:
     def __init__(self, machine: Machine) -> None:
         self.machine, self.servers = machine, secured.start_servers(machine.outside)
         self.token = create_token("application", APPLICATION)
-        in_file = {"name": "filed", "port": 80, "token": self.token, "check": {"tcp": f"{HOST}:8500", "interval": "3s"}}
+        # Not the agent's own port: Consul starts its checks before it listens, so one could fail and end a lock.
+        check = {"tcp": f"{SERVERS[0]}:8300", "interval": "3s"}
+        in_file = {"name": "filed", "port": 80, "token": self.token, "check": check}
         secured.start_client_agent(machine, {"service": in_file, "watches": [WATCH | {"token": self.token}]})
         # From here on, neither the gossip key nor the token for DNS is in the configuration.
         rotate_key(FIRST_KEY, SECOND_KEY)
