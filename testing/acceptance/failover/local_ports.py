@@ -1,6 +1,7 @@
 """What applications see through the route of the manual, on a client agent with a host of its own."""
 
 import concurrent.futures
+import json
 import pathlib
 import subprocess
 import time
@@ -22,11 +23,11 @@ BACKGROUND = concurrent.futures.ThreadPoolExecutor()
 COST_ROUNDS = 3
 
 
-def start_router(stage: Stage, alias: str = ALIAS) -> Agent:
+def start_router(stage: Stage, alias: str = ALIAS, *flags: str) -> Agent:
     """The application is not on its host, so the ports are opened on the host's address."""
     host, file = stage.network.add_host("app"), stage.directory / "routes.hcl"
     file.write_text(manual.example("hcl", "routes").replace(f'"{ALIAS}"', f'"{alias}", address = "{host.address}"'))
-    agent = Agent(host, stage.directory, [*client_arguments([node.host for node in stage.nodes]), f"-config-file={file}"])
+    agent = Agent(host, stage.directory, [*client_arguments([node.host for node in stage.nodes]), f"-config-file={file}", *flags])
     stage.agents.append(agent)
     agent.start()
     return agent
@@ -172,7 +173,7 @@ def route_with_wrong_alias(stage: Stage, *_: Database) -> None:
 
 @scenario()
 def routes_are_reloaded(stage: Stage, primary: Database, *replicas: Database) -> None:
-    """A route that stays keeps its connections, and a port that is taken refuses the whole reload."""
+    """A port that stays keeps its connections, and one that is taken refuses the whole reload."""
     router, file = begin(stage), stage.directory / "routes.hcl"
     first = file.read_text()
 
@@ -187,7 +188,22 @@ def routes_are_reloaded(stage: Stage, primary: Database, *replicas: Database) ->
         assert reload_with(8301)[0] != 200 and port_of(added) == primary.port
         assert reload_with(None)[0] == 200
         wait(lambda: port_of(added) is None and not reached(7000, router.address), "the route is closed")
+        file.write_text(first.replace(str(REPLICA_PORT), "7001"))
+        assert router.request("PUT", "/v1/agent/reload")[0] == 200
+        wait(lambda: reached(7001, router.address) == {it.port for it in replicas}, "the readers' port has moved")
         assert port_of(session) == primary.port
+
+
+@scenario()
+def route_gets_its_token_late(stage: Stage, primary: Database, *_: Database) -> None:
+    manager, acl = "aaaaaaaa-1111-4111-8111-111111111111", {"enabled": True, "default_policy": "deny"}
+    tokens = dict.fromkeys(["initial_management", "default"], manager)
+    (stage.directory / "config/acl.json").write_text(json.dumps({"acl": acl | {"tokens": tokens}}))
+    begin_with_account(stage)
+    router = start_router(stage, ALIAS, '-hcl=acl { enabled = true, default_policy = "deny" }')
+    wait(lambda: "DNS token may not read it" in router.log.read_text(), "the agent warns")
+    assert router.request("PUT", f"/v1/agent/token/dns?token={manager}", {"Token": manager})[0] == 200
+    wait(lambda: reached(PRIMARY_PORT, router.address) == {primary.port}, "the route leads to the primary")
 
 
 def cpu_seconds(process: subprocess.Popen) -> float:

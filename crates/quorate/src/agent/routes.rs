@@ -32,11 +32,55 @@ pub(super) struct Routes {
     /// One for each connection.
     permits: Arc<Semaphore>,
     ports: Ports,
-    /// Dropping a sender ends the tasks of its route, and with them its connections.
-    served: Vec<(RouteSettings, watch::Sender<()>)>,
+    served: BTreeMap<RoutePort, Running>,
+    followed: BTreeMap<Cluster, Followed>,
 }
 
-#[derive(Clone, Copy)]
+/// Dropping it ends a task, and with that its connections.
+type Running = watch::Sender<()>;
+
+/// Where a database cluster is published.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Cluster {
+    service: String,
+    alias: String,
+}
+
+/// One port of a route, and where it leads.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RoutePort {
+    address: SocketAddr,
+    cluster: Cluster,
+    role: Role,
+}
+
+impl RoutePort {
+    fn all_of(route: &RouteSettings) -> impl Iterator<Item = Self> {
+        let cluster = Cluster { service: route.service.clone(), alias: route.cluster.clone() };
+        let ports = [(Role::Primary, route.primary), (Role::Replica, route.replicas)].into_iter();
+        ports.filter_map(move |(role, address)| Some(Self { address: address?, cluster: cluster.clone(), role }))
+    }
+}
+
+/// The servers of a cluster by their roles, which all its ports share.
+struct Followed {
+    targets: BTreeMap<Role, watch::Receiver<Targets>>,
+    _following: Running,
+}
+
+impl Followed {
+    fn start(node: &Handle, cluster: &Cluster) -> Self {
+        let unknown =
+            || Targets { why_empty: "the agent has not heard from its servers yet".to_owned(), ..Targets::default() };
+        let senders = [Role::Primary, Role::Replica].map(|role| (role, watch::Sender::new(unknown())));
+        let targets = senders.iter().map(|(role, sender)| (*role, sender.subscribe())).collect();
+        let following = Running::new(());
+        node.host().spawn(until_dropped(following.subscribe(), follow(node.clone(), cluster.clone(), senders)));
+        Self { targets, _following: following }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Role {
     Primary,
     Replica,
@@ -78,7 +122,15 @@ impl Routes {
     pub(super) fn new(thread: Arc<SideThread>, node: Handle, metrics: Registry) -> Self {
         // Each connection has two sockets.
         let permits = Arc::new(Semaphore::new(open_files::share_of_routes() / 2));
-        Self { thread, node, metrics, permits, ports: Ports::default(), served: Vec::new() }
+        Self {
+            thread,
+            node,
+            metrics,
+            permits,
+            ports: Ports::default(),
+            served: BTreeMap::new(),
+            followed: BTreeMap::new(),
+        }
     }
 
     /// Opens the ports that [`Self::replace`] needs, and changes nothing else.
@@ -86,32 +138,29 @@ impl Routes {
         self.ports.for_routes(routes, &self.thread)
     }
 
-    /// Serves these routes and no others. Those that stay the same keep their connections.
+    /// Serves these routes and no others. A port keeps its connections if it leads where it did.
     pub(super) fn replace(&mut self, routes: &[RouteSettings], ports: Ports) {
-        self.served.retain(|(route, _)| routes.contains(route));
+        let wanted: Vec<RoutePort> = routes.iter().flat_map(RoutePort::all_of).collect();
+        self.served.retain(|port, _| wanted.contains(port));
+        self.followed.retain(|cluster, _| wanted.iter().any(|port| port.cluster == *cluster));
         self.ports = ports;
-        for route in routes {
-            if self.served.iter().all(|(served, _)| served != route) {
-                self.served.push((route.clone(), self.serve(route)));
+        for port in wanted {
+            if !self.served.contains_key(&port) {
+                let serving = self.serve(&port);
+                self.served.insert(port, serving);
             }
         }
     }
 
-    fn serve(&self, route: &RouteSettings) -> watch::Sender<()> {
-        let serving = watch::Sender::new(());
-        let mut senders = Vec::new();
-        for (role, address) in [(Role::Primary, route.primary), (Role::Replica, route.replicas)] {
-            let Some(address) = address else { continue };
-            info!(cluster = route.cluster, role = role.name(), %address, "listening for database clients");
-            let why_empty = "the agent has not heard from its servers yet".to_owned();
-            let (sender, targets) = watch::channel(Targets { why_empty, ..Targets::default() });
-            let port = self.ports.0[&address].clone();
-            let shared = self.shared(&route.cluster, role);
-            let work = async move { port.serve(targets, shared).await };
-            self.thread.spawn(Box::pin(until_dropped(serving.subscribe(), work)));
-            senders.push((role, sender));
-        }
-        self.node.host().spawn(until_dropped(serving.subscribe(), follow(self.node.clone(), route.clone(), senders)));
+    fn serve(&mut self, RoutePort { address, cluster, role }: &RoutePort) -> Running {
+        info!(cluster = cluster.alias, role = role.name(), %address, "listening for database clients");
+        let followed = self.followed.entry(cluster.clone()).or_insert_with(|| Followed::start(&self.node, cluster));
+        let targets = followed.targets[role].clone();
+        let listener = self.ports.0[address].clone();
+        let shared = self.shared(&cluster.alias, *role);
+        let serving = Running::new(());
+        let work = async move { listener.serve(targets, shared).await };
+        self.thread.spawn(Box::pin(until_dropped(serving.subscribe(), work)));
         serving
     }
 
@@ -134,9 +183,9 @@ async fn until_dropped(mut serving: watch::Receiver<()>, work: impl Future<Outpu
     }
 }
 
-async fn follow(node: Handle, route: RouteSettings, ports: Vec<(Role, watch::Sender<Targets>)>) {
+async fn follow(node: Handle, cluster: Cluster, senders: [(Role, watch::Sender<Targets>); 2]) {
     let report = |roles: Result<Roles, RolesError>| {
-        for (role, sender) in &ports {
+        for (role, sender) in &senders {
             let new = match &roles {
                 Ok(roles) => role.targets(roles),
                 Err(error) if sender.borrow().servers.is_empty() => {
@@ -147,5 +196,5 @@ async fn follow(node: Handle, route: RouteSettings, ports: Vec<(Role, watch::Sen
             sender.send_if_modified(|targets| std::mem::replace(targets, new) != *targets);
         }
     };
-    follow_roles(&node, &route.service, &route.cluster, report).await;
+    follow_roles(&node, &cluster.service, &cluster.alias, report).await;
 }
