@@ -11,6 +11,7 @@ from databases import IS_MARIADB, IS_MYSQL_8, LAX, Database, wait
 from pitfalls import errant, take_over
 from rebuilds import begin
 from reports import die_in_a_transaction, stop_writing
+from scenarios import at
 from stage import ALIAS, Stage, scenario
 
 
@@ -34,6 +35,16 @@ def clone_meets_myisam(stage: Stage, primary: Database, replica: Database, _: Da
     stage.count(primary)
 
 
+@scenario("--read-only", applies=IS_MYSQL_8)
+def clone_meets_ipv6_address(stage: Stage, primary: Database, replica: Database, other: Database) -> None:
+    """It is refused before the replica is stopped."""
+    begin(stage)
+    for donor in primary, other:
+        Operator(stage)(f"register-hostname-unresolve -i {donor} -hostname ::1")
+    Operator(stage).refuses(f"rebuild -i {replica}", "CLONE takes no IPv6 address")
+    stage.count(primary)
+
+
 @scenario()
 def rebuilt_server_lacks_rows(stage: Stage, primary: Database, replica: Database, other: Database) -> None:
     """The hook leaves it with the donor's GTIDs, but with an empty table."""
@@ -45,6 +56,9 @@ def rebuilt_server_lacks_rows(stage: Stage, primary: Database, replica: Database
     Operator(stage)(f"end-maintenance -i {replica}")
     check_says(stage, "accept-data")
     is_out(stage, replica)
+    # For a moment, MySQL still counts the connection on which that one has acknowledged commits.
+    wait(lambda: primary.read("SHOW STATUS LIKE 'Rpl_semi_sync_%_clients'")[0]["Value"] == "1", "only the other acknowledges")
+    stage.api("POST", f"refresh/{at(primary)}")
     assert stage.kill(primary) is other
 
 
@@ -162,7 +176,7 @@ def applier_with_privilege_checks(stage: Stage, old: Database, *replicas: Databa
 def replication_password_is_checked(stage: Stage, *_: Database) -> None:
     stage.begin(database={"replication_password": "wrong"})
     check_says(stage, "correct replication_password")
-    reload_with(stage, replication_password="x" * 97)
+    reload_with(stage, replication_password="x" * (97 if IS_MARIADB else 33))
     check_says(stage, "choose a shorter one")
 
 

@@ -5,6 +5,7 @@ import time
 
 from commands import Operator
 from databases import IS_MARIADB, LAX, Database, wait
+from lib.agents import have_formed
 from pitfalls import findings, force, last_recovery
 from reports import stop_writing
 from scenarios import at
@@ -82,6 +83,7 @@ def restored_while_quorate_is_down(stage: Stage, old: Database, *_: Database) ->
     since = time.monotonic()
     for node in stage.nodes:
         node.start()
+    wait(lambda: have_formed(stage.nodes), "Quorate's servers vote")
     force(stage)
     stage.count(stage.successor(old, since), may_lose=False, apart=(old,))
 

@@ -93,6 +93,8 @@ impl Doubt {
     const OF_ANSWERS: [Self; 19] = {
         use Doubt::*;
         [
+            // On MySQL it also looks rewound, and this is the cause.
+            SharesServerId,
             Rewound,
             Diverged,
             Untrusted,
@@ -102,7 +104,6 @@ impl Doubt {
             NoBinlog,
             Filtered,
             IgnoresSource,
-            SharesServerId,
             HiddenDifferences,
             FilteredBinlog,
             Errant,

@@ -1,7 +1,8 @@
 //! What `check` says about a cluster, as far as the picture tells. It asks the same questions as a failover does.
 
 use crate::{
-    Cluster, Doubt, Duty, GroupKind, Instance, InstanceKey, Picture, Policy, RecoveryError, Writes, forecast, outage,
+    Cluster, Doubt, Duty, GroupKind, Instance, InstanceKey, Picture, Policy, RecoveryError, Symptom, Writes, forecast,
+    outage,
 };
 
 /// The state of a cluster, and what should be mended. Each line names its server and a remedy.
@@ -67,6 +68,7 @@ impl Review {
             let error = picture.sightings.get(key).and_then(|it| it.error.as_ref());
             return self.problems.extend(error.map(|error| format!("{key}: probes fail: {error}")));
         };
+        self.add_unseen_replicas(key, instance, picture);
         if *key == cluster.primary || instance.group.is_some() {
             return;
         }
@@ -115,6 +117,18 @@ impl Review {
         if let Some((successor, source)) = successor.and_then(|it| Some((it, picture.current(it)?))) {
             let obstacle = instance.obstacle_to_following(source);
             self.risks.extend(obstacle.map(|obstacle| format!("{key}: it could not follow {successor}: {obstacle}")));
+        }
+    }
+
+    /// A replica that has never answered is in no cluster. One that doesn't even refuse us may only read the binary log.
+    fn add_unseen_replicas(&mut self, source: &InstanceKey, instance: &Instance, picture: &Picture) {
+        for key in instance.replicas.iter().map(|name| picture.registry.canonical(name)) {
+            let is_unseen = picture.registry.cluster_of(key).is_none() && picture.current(key).is_none();
+            let error = picture.sightings.get(key).and_then(|it| it.error.as_ref());
+            if let Some(error) = error.filter(|_| is_unseen) {
+                let list = if error.symptom == Symptom::Refusing { &mut self.problems } else { &mut self.risks };
+                list.push(format!("{key}: {source} lists it as a replica, but probes fail: {error}"));
+            }
         }
     }
 

@@ -57,7 +57,12 @@ impl Registry {
     }
 
     pub(super) fn depose(&mut self, key: &InstanceKey) {
-        self.edit_if_known(key, |server| (server.standing, server.was_deposed) = (Standing::Deposed, true));
+        self.edit_if_known(key, |server| {
+            server.standing = Standing::Deposed;
+            server.was_deposed = true;
+            // Somebody may open it again before any probe has seen it as a read-only replica.
+            server.was_read_only = true;
+        });
     }
 
     /// The last recovery that has replaced this server as a primary.
