@@ -93,8 +93,6 @@ impl Doubt {
     const OF_ANSWERS: [Self; 19] = {
         use Doubt::*;
         [
-            // On MySQL it also looks rewound, and this is the cause.
-            SharesServerId,
             Rewound,
             Diverged,
             Untrusted,
@@ -104,6 +102,7 @@ impl Doubt {
             NoBinlog,
             Filtered,
             IgnoresSource,
+            SharesServerId,
             HiddenDifferences,
             FilteredBinlog,
             Errant,
@@ -161,6 +160,8 @@ impl Picture {
         let (registry, Some(server)) = (&self.registry, self.registry.server(key)) else { return true };
         match doubt {
             Doubt::Silent => false,
+            // On MySQL, that makes the transactions of the server above look like its own.
+            Doubt::Rewound if registry.shares_server_id(key, instance) => false,
             Doubt::Rewound => {
                 server.is_rewound
                     || self.before_rewind(key).is_some()

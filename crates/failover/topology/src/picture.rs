@@ -65,7 +65,7 @@ impl Picture {
         }
         // Or from before a primary's commits began to wait. The rest of such an answer still holds.
         for cluster in registry.clusters() {
-            let answer = sightings.get_mut(&cluster.primary).and_then(|it| it.instance.as_mut());
+            let answer = sightings.get_mut(&cluster.primary).filter(|it| !it.is_up).and_then(|it| it.instance.as_mut());
             if let Some(answer) = answer.filter(|it| cluster.has_waited_since(it)) {
                 let clients = registry.server(&cluster.primary).map_or(0, |server| server.acknowledger_count);
                 Arc::make_mut(answer).semi_sync.assume_in_force(clients);

@@ -18,6 +18,7 @@ impl Recovery {
     ) -> Result<(), RecoveryError> {
         self.had_all_acknowledged = false;
         let Some(candidate) = round.seen(candidate) else { return Ok(()) };
+        self.check_witnesses_of_rewind(candidate, round)?;
         let Some(commits) = self.waiting_commits(candidate, round.picture) else { return Ok(()) };
         let replicas = round.picture.replicas(&self.failed).iter();
         let mut suspects: Vec<_> =
@@ -41,6 +42,25 @@ impl Recovery {
         }
         self.say(round.now_ms, risk);
         Ok(())
+    }
+
+    /// Refuses if the primary has come back with less, and the replicas that died with it may have the rest.
+    fn check_witnesses_of_rewind(&self, candidate: &Instance, round: &Round) -> Result<(), RecoveryError> {
+        let picture = round.picture;
+        let is_rewound = self.is_synchronous && picture.before_rewind(&self.failed).is_some();
+        let Some(sighting) = picture.sightings.get(&self.failed).filter(|_| is_rewound) else { return Ok(()) };
+        // What the new process has says nothing about the commits of the old one.
+        let (covered_ms, _) = sighting.history.around(&candidate.executed);
+        let safe_until_ms = covered_ms.filter(|at_ms| sighting.may_have_started_after(*at_ms));
+        let sync = SemiSync::default();
+        let commits = Commits { primary: &self.failed, candidate, picture, sync, always_wait: true, safe_until_ms };
+        let is_missed = |key: &&InstanceKey| picture.current(key).is_none() && commits.suspicion(key).is_some();
+        let missed: Vec<_> = picture.replicas(&self.failed).iter().filter(is_missed).collect();
+        let needed = picture.registry.cluster(self.cluster).and_then(|it| it.durable_wait_count).unwrap_or(1).max(1);
+        if missed.len() < needed as usize || self.may_lose(Some(1), round.policy) {
+            return Ok(());
+        }
+        Err(refusal(format!("acknowledged commits may have reached only {}, which does not answer", missed[0])))
     }
 
     /// Whether no client was told of the commits that only this server has, because they were still waiting.
@@ -73,12 +93,14 @@ impl Recovery {
         };
         let (seen_ms, sync) = self.last_seen.clone().unwrap_or_else(|| (sighting.seen_ms, answer.semi_sync.clone()));
         let is_answer_of_primary = self.last_seen.is_some() || sighting.instance.is_some();
-        let has_waited = if is_answer_of_primary { sync.is_source_active } else { self.was_semi_sync };
+        let was_seen_waiting = if is_answer_of_primary { sync.is_source_active } else { self.was_semi_sync };
+        // After a restart, it may have been reopened since its last answer.
+        let may_be_reopened = cluster.protection.is_on() && picture.before_rewind(&self.failed).is_none();
         let safe_until_ms = match sighting.history.around(&candidate.executed) {
             (_, None) if !candidate.has_less_than(answer) => Some(seen_ms),
             (covered_ms, _) => covered_ms.map(|covered_ms| covered_ms.min(seen_ms)),
         };
-        has_waited.then(|| commits(sync, safe_until_ms))
+        (was_seen_waiting || may_be_reopened).then(|| commits(sync, safe_until_ms))
     }
 }
 

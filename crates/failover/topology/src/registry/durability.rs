@@ -39,7 +39,7 @@ impl Registry {
             cluster.forbids_filters = cluster.is_synchronous && !cluster.is_selected(&policy.allow_filters);
         });
         let Some((sighting, primary)) = sightings.get(&key).and_then(|it| Some((it, it.current()?))) else { return };
-        let Some(cluster) = self.cluster(id).filter(|it| !it.has_waited_since(primary)) else { return };
+        let Some(cluster) = self.cluster(id) else { return };
         let protection = self.next_protection(cluster, sighting, primary, sightings, policy);
         let is_released = cluster.protection == Protection::Ending;
         let sync = &primary.semi_sync;
