@@ -156,8 +156,9 @@ def privileged_client_stays_on_old_primary(stage: Stage, old: Database, new: Dat
     stage.begin()
     stage.writers.start(old, user="admin")
     take_over(stage, new)
-    stage.writers.first_row(time.monotonic() + 30)
-    stage.writers.first_row(time.monotonic() + QUIET_SECONDS)
+    # In steps, since each wait is limited to 30 s.
+    for seconds in 15, 15, QUIET_SECONDS:
+        stage.writers.first_row(time.monotonic() + seconds)
     assert stage.writers.primaries() == [old, new]
     stage.count(new)
 
