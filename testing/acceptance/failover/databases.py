@@ -214,7 +214,9 @@ class Database:
 
     def connect(self, user: str = "root", seconds: float = SECONDS_MAX) -> pymysql.Connection:
         """A session that waits this long for each answer."""
-        return pymysql.connect(unix_socket=f"{self.directory}/socket", user=user, autocommit=True, read_timeout=seconds)
+        # With TLS, Python reports the error of a killed session again on the next one that is used.
+        options = {"autocommit": True, "read_timeout": seconds, "ssl_disabled": True}
+        return pymysql.connect(unix_socket=f"{self.directory}/socket", user=user, **options)
 
     def run(self, *statements: str) -> list[dict]:
         """Runs statements as root in one session, and returns the rows of the last."""
