@@ -199,6 +199,14 @@ impl Controller {
         if *action == Action::SetSemiSyncReplica(true) {
             self.change_with_state(|registry, _, now_ms| registry.expect_acknowledgements(key, now_ms)).await?;
         }
+        let notes = self.act_while_leading(key, action).await?;
+        if *action == Action::SetSemiSyncReplica(false) {
+            self.change_with_state(|registry, _, now_ms| registry.expect_no_acknowledgements(key, now_ms)).await?;
+        }
+        Ok(notes)
+    }
+
+    async fn act_while_leading(&self, key: &InstanceKey, action: &Action) -> Result<Vec<String>, Error> {
         let mut acting = self.databases_for(key).act(key, action);
         loop {
             // An action has several statements, and this process may be paused between any two. So the lease is checked

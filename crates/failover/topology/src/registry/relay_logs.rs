@@ -15,6 +15,16 @@ impl Registry {
         self.edit_if_known(key, |server| server.acknowledged_until_ms = Some(now_ms + ORDER_VALID_MS));
     }
 
+    /// Notes that a replica has been told to stop acknowledging, which ends an earlier order to begin.
+    pub fn expect_no_acknowledgements(&mut self, key: &InstanceKey, now_ms: u64) {
+        self.edit_if_known(key, |server| {
+            // If it was seen to acknowledge, only a probe shows that it has stopped.
+            if let Some(until_ms) = server.acknowledged_until_ms.as_mut().filter(|it| **it != u64::MAX) {
+                *until_ms = now_ms.min(*until_ms);
+            }
+        });
+    }
+
     /// What a replica had received before it discarded its relay log, if it still lacks some of that.
     pub(crate) fn discarded<'a>(&'a self, key: &InstanceKey, sightings: &'a Sightings) -> Option<&'a Gtids> {
         let server = self.server(key)?;

@@ -8,6 +8,7 @@
 //! restart              forgets all that is not in the registry
 //! note                 keeps the servers' answers for `restart late`
 //! restart late NAME... like `restart`; observers send the noted answers again, and probe the named servers only later
+//! order-acknowledgements NAME | cancel-acknowledgements NAME   notes that a replica was told to begin, or to stop
 //! record               updates the registry without probing first
 //! maintenance NAME | end-maintenance NAME
 //! clusters | analyse | upkeep | check | review | heartbeats | published | lost | rebuilds
@@ -83,6 +84,8 @@ impl World {
                 self.describe(lines);
                 self.registry = registry;
             }
+            ["order-acknowledgements", name] => self.registry.expect_acknowledgements(&key(name), self.now_ms),
+            ["cancel-acknowledgements", name] => self.registry.expect_no_acknowledgements(&key(name), self.now_ms),
             ["policy", words @ ..] => words.iter().for_each(|word| self.set_policy(word)),
             ["wait", seconds] => (0..seconds.parse::<u32>().unwrap() * 4).for_each(|_| self.observe()),
             ["acknowledge"] => {
