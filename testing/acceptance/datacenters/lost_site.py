@@ -54,6 +54,7 @@ class SiteStage(Stage):
         wait(lambda: self.living().read(f"kv/quorate/leases/{primary}")[0].get("Session"), "the lease is held")
         becomes(lambda: [it.value("SELECT @@rpl_semi_sync_slave_enabled") for it in replicas], [1, 1, 0])
         self.wait_until_protected()
+        wait(lambda: "primary's datacenter" not in str(self.api("GET", f"check/{ALIAS}")), "the neighbour is not needed")
         self.writers.start(*self.databases)
         wait(lambda: all(len(it.ids()) >= FIRST_ROWS for it in self.databases), "rows are replicated")
 

@@ -35,6 +35,20 @@ def primary_crashes_while_alone(stage: Stage, primary: Database, replica: Databa
     assert {row.id for row in stage.writers.rows} <= primary.ids()
 
 
+@scenario()
+def primary_waits_for_a_replica_that_died_with_it(stage: Stage, primary: Database, replica: Database, other: Database) -> None:
+    """Without sync_binlog = 1, nothing else tells whether a power cut has taken commits."""
+    stage.begin()
+    primary.kill()
+    replica.kill()
+    primary.restart("--read-only")
+    check_says(stage, f"{replica} may have transactions that it has lost")
+    assert not primary.is_writable() and not other.is_writable()
+    replica.restart("--read-only")
+    stage.writers.first_row(time.monotonic())
+    assert {row.id for row in stage.writers.rows} <= primary.ids()
+
+
 @scenario("--init-rpl-role=SLAVE", applies=IS_MARIADB)
 def crash_would_delete_commits(stage: Stage, *_: Database) -> None:
     stage.begin()

@@ -24,7 +24,8 @@ pub(crate) const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name LI
     'super_read_only', 'log_bin', 'binlog_format', 'binlog_row_image', 'log_slave_updates', 'log_replica_updates', \
     'gtid_mode', 'slave_parallel_workers', 'replica_parallel_workers', 'group_replication_group_name', \
     'group_replication_single_primary_mode', 'event_scheduler', 'tx_read_only', 'transaction_read_only', \
-    'offline_mode', 'max_connections', 'gtid_strict_mode', 'wsrep_on', 'wsrep_gtid_mode', \
+    'offline_mode', 'max_connections', 'gtid_strict_mode', 'wsrep_on', 'wsrep_gtid_mode', 'sync_binlog', \
+    'binlog_storage_engine', 'innodb_flush_log_at_trx_commit', \
     'replicate_events_marked_for_skip') OR Variable_name LIKE 'replicate%db' OR Variable_name LIKE 'replicate%table'";
 pub(crate) const STATUS: &str = "SHOW GLOBAL STATUS WHERE Variable_name LIKE 'Rpl_semi_sync%status' OR Variable_name \
     LIKE 'Rpl_semi_sync%clients' OR Variable_name LIKE 'Rpl_semi_sync%wait_sessions' \

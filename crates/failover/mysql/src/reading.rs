@@ -202,6 +202,10 @@ impl Answers {
             },
             row_image: variables.text("binlog_row_image"),
             has_replicated: variables.is_on("log_replica_updates"),
+            is_synced: match variables.get("binlog_storage_engine") {
+                "" => variables.get("sync_binlog") == "1",
+                _ => variables.get("innodb_flush_log_at_trx_commit") == "1",
+            },
             filters: Some(self.binlog.first()).filter(|status| status.has("file")).map(options::binlog_filters),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::{Cluster, Doubt, Duty, InstanceKey, Picture, SemiSync};
+use crate::{Cluster, Doubt, Duty, InstanceKey, Picture};
 
 impl Picture {
     /// The replicas that answer, and are set to acknowledge.
@@ -10,20 +10,14 @@ impl Picture {
         self.replicas(primary).iter().filter(|key| self.current(key).is_some_and(|it| it.semi_sync.is_replica_enabled))
     }
 
-    /// Whether a primary lists a replica that doesn't answer us, or counts more than those that do.
-    pub(crate) fn is_still_connected(&self, key: &InstanceKey, primary: &InstanceKey, sync: &SemiSync) -> bool {
-        let mut listed = self.instance(primary).into_iter().flat_map(|it| &it.replicas);
-        listed.any(|name| self.registry.canonical(name) == key)
-            || self.acknowledgers(primary).count() < sync.clients as usize
-    }
-
     /// The replicas that don't answer, and may be acknowledging commits that must not be lost. A failover would wait for them.
     pub(crate) fn silent_acknowledgers<'a>(&'a self, cluster: &'a Cluster) -> impl Iterator<Item = &'a InstanceKey> {
-        let primary = self.current(&cluster.primary).filter(|_| cluster.durable_wait_count.is_some());
+        let waits = self.current(&cluster.primary).is_some() && cluster.durable_wait_count.is_some();
         self.replicas(&cluster.primary).iter().filter(move |key| {
-            self.current(key).is_none()
+            waits
+                && self.current(key).is_none()
                 && self.instance(key).is_none_or(|it| it.semi_sync.is_replica_enabled)
-                && primary.is_some_and(|it| self.is_still_connected(key, &cluster.primary, &it.semi_sync))
+                && self.registry.is_still_connected(key, &cluster.primary, &self.sightings)
         })
     }
 
@@ -42,9 +36,8 @@ impl Picture {
         let listed = listed.filter(|key| !self.sources(key).is_empty());
         let connected = self.replicas(primary).iter().filter(|key| receives(key));
         let acknowledges = |key: &&InstanceKey| {
-            let until_ms = self.registry.server(key).and_then(|server| server.acknowledged_until_ms);
-            self.instance(key).is_some_and(|it| it.semi_sync.may_acknowledge())
-                || until_ms.is_some_and(|until_ms| sighting.is_none_or(|it| until_ms >= it.seen_ms))
+            let until_ms = self.registry.enabled_until_ms(key, &self.sightings);
+            until_ms.is_some_and(|until_ms| sighting.is_none_or(|it| until_ms >= it.seen_ms))
         };
         let known: BTreeSet<_> = listed.chain(connected).filter(acknowledges).collect();
         (count as usize).saturating_sub(known.len())

@@ -63,14 +63,6 @@ impl Picture {
         for (key, sighting) in sightings.iter_mut().filter(|(_, sighting)| !sighting.is_up) {
             sighting.superseded = sighting.instance.take_if(|answer| registry.has_moved_since(key, answer));
         }
-        // Or from before a primary's commits began to wait. The rest of such an answer still holds.
-        for cluster in registry.clusters() {
-            let answer = sightings.get_mut(&cluster.primary).filter(|it| !it.is_up).and_then(|it| it.instance.as_mut());
-            if let Some(answer) = answer.filter(|it| cluster.has_waited_since(it)) {
-                let clients = registry.server(&cluster.primary).map_or(0, |server| server.acknowledger_count);
-                Arc::make_mut(answer).semi_sync.assume_in_force(clients);
-            }
-        }
         let recent =
             registry.recoveries().filter(|it| it.promoted_ms.is_some_and(|at_ms| now_ms < at_ms + EVICTION_MS));
         let evicting = recent.map(|recovery| recovery.failed.clone()).collect();

@@ -111,8 +111,7 @@ pub fn hindrance(finding: &Finding, picture: &Picture, policy: &Policy) -> Optio
 /// Whether nobody can tell what a failover of a semi-synchronous cluster would lose. A primary that has come back with less
 /// shows what it has.
 fn is_unprotected(finding: &Finding, cluster: &Cluster, picture: &Picture, policy: &Policy) -> bool {
-    let is_protected = cluster.protection.is_on()
-        && !picture.instance(&cluster.primary).is_some_and(Instance::may_have_committed_alone);
+    let is_protected = cluster.is_protected(picture.instance(&cluster.primary));
     cluster.is_meant_to_wait(policy) && !is_protected && finding.code != Some(Code::RewoundPrimary)
 }
 

@@ -1,8 +1,8 @@
 //! What `check` says about a cluster, as far as the picture tells. It asks the same questions as a failover does.
 
 use crate::{
-    Cluster, Doubt, Duty, GroupKind, Instance, InstanceKey, Picture, Policy, RecoveryError, Symptom, Writes, forecast,
-    outage,
+    Cluster, Doubt, Duty, GroupKind, Instance, InstanceKey, Picture, Policy, Reach, RecoveryError, Symptom, Writes,
+    forecast, outage,
 };
 
 /// The state of a cluster, and what should be mended. Each line names its server and a remedy.
@@ -48,6 +48,7 @@ pub fn review(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Review {
         review.add_primary(primary, cluster, picture);
         review.add_protection(primary, cluster);
         review.add_acknowledgers(cluster, picture);
+        review.add_neighbours(cluster, picture, policy);
     }
     if let Some(alias) = cluster.declined_alias.as_ref().filter(|_| !cluster.is_alias_fixed) {
         review.risks.push(format!(
@@ -176,6 +177,24 @@ impl Review {
         }
     }
 
+    /// If the primary's datacenter is lost, so are the commits that only a replica there has acknowledged.
+    fn add_neighbours(&mut self, cluster: &Cluster, picture: &Picture, policy: &Policy) {
+        let Picture { registry, sightings, .. } = picture;
+        let primary = &cluster.primary;
+        let datacenter = |key| registry.server(key).map_or("", |server| &server.place.datacenter);
+        let (near, far): (Vec<_>, Vec<_>) =
+            picture.replicas(primary).iter().partition(|key| datacenter(key) == datacenter(primary));
+        let can_move = policy.reach == Reach::Anywhere && far.iter().any(|key| !datacenter(key).is_empty());
+        for key in near.into_iter().filter(|_| can_move && cluster.protection.is_on()) {
+            if registry.may_have_acknowledged_more(key, sightings, |_| true) {
+                self.risks.push(format!(
+                    "{key}: it acknowledges commits in the primary's datacenter, so losing that would take force. Remedy: let \
+                     a replica elsewhere acknowledge"
+                ));
+            }
+        }
+    }
+
     fn add_primary(&mut self, primary: &Instance, cluster: &Cluster, picture: &Picture) {
         let key = &cluster.primary;
         let sync = &primary.semi_sync;
@@ -191,8 +210,8 @@ impl Review {
             problem(format!("it has lost transactions that {replica} has. Remedy: force-master-failover"));
         } else if let Some(replica) = picture.registry.missing_witness(key, &picture.sightings) {
             problem(format!(
-                "it has restarted unobserved, and {replica} may have transactions that it has lost. Remedy: start that \
-                 replica. To accept the risk: set-writeable"
+                "it has restarted, and {replica} may have transactions that it has lost. Remedy: start that \
+                 replica. To accept the risk: set-writeable, and rebuild that replica"
             ));
         } else if primary.is_read_only {
             problem(format!("it is read-only. Remedy: quorate failover set-writeable -i {key}"));

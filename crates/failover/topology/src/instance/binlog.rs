@@ -13,6 +13,9 @@ pub struct Binlog {
     pub row_image: String,
     /// Whether it also has what was replicated (`log_replica_updates`).
     pub has_replicated: bool,
+    /// Whether each commit syncs it (`sync_binlog = 1`), so that it outlasts a power cut.
+    #[serde(default)]
+    pub is_synced: bool,
     /// The databases that it has. Unknown whenever its end is.
     #[serde(default)]
     pub filters: Option<BinlogFilters>,

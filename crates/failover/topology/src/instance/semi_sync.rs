@@ -97,14 +97,6 @@ impl SemiSync {
         self.is_required() && self.is_source_active
     }
 
-    /// Makes it say that commits wait without a timeout, and that at least this many replicas acknowledge them.
-    pub(crate) fn assume_in_force(&mut self, clients: u32) {
-        (self.is_source_enabled, self.is_source_active) = (true, true);
-        (self.waits_after_commit, self.lapses_without_replicas) = (false, false);
-        self.timeout_ms = Self::TIMEOUT_MS_MAX;
-        self.clients = self.clients.max(clients);
-    }
-
     /// The settings that say how commits wait.
     pub(crate) fn rules(&self) -> WaitRules {
         WaitRules {

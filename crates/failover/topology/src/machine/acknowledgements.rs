@@ -18,17 +18,12 @@ impl Recovery {
     ) -> Result<(), RecoveryError> {
         self.had_all_acknowledged = false;
         let Some(candidate) = round.seen(candidate) else { return Ok(()) };
-        self.check_witnesses_of_rewind(candidate, round)?;
         let Some(commits) = self.waiting_commits(candidate, round.picture) else { return Ok(()) };
         let replicas = round.picture.replicas(&self.failed).iter();
         let mut suspects: Vec<_> =
             replicas.filter_map(|key| Some(format!("{key}, which {}", commits.suspicion(key)?))).collect();
         let receives = |key: &InstanceKey| self.members.get(key).is_none_or(|member| member.was_receiving);
-        let count = match &self.last_seen {
-            Some((_, sync)) => sync.clients,
-            None => round.picture.registry.server(&self.failed).map_or(0, |server| server.acknowledger_count),
-        };
-        let unknown = round.picture.unknown_acknowledgers(&self.failed, count, receives);
+        let unknown = round.picture.unknown_acknowledgers(&self.failed, commits.sync.clients, receives);
         if suspects.len() + unknown < commits.sync.wait_count.max(1) as usize {
             self.had_all_acknowledged = commits.always_wait && self.kind == Kind::Failover;
             return Ok(());
@@ -44,25 +39,6 @@ impl Recovery {
         Ok(())
     }
 
-    /// Refuses if the primary has come back with less, and the replicas that died with it may have the rest.
-    fn check_witnesses_of_rewind(&self, candidate: &Instance, round: &Round) -> Result<(), RecoveryError> {
-        let picture = round.picture;
-        let is_rewound = self.is_synchronous && picture.before_rewind(&self.failed).is_some();
-        let Some(sighting) = picture.sightings.get(&self.failed).filter(|_| is_rewound) else { return Ok(()) };
-        // What the new process has says nothing about the commits of the old one.
-        let (covered_ms, _) = sighting.history.around(&candidate.executed);
-        let safe_until_ms = covered_ms.filter(|at_ms| sighting.may_have_started_after(*at_ms));
-        let sync = SemiSync::default();
-        let commits = Commits { primary: &self.failed, candidate, picture, sync, always_wait: true, safe_until_ms };
-        let is_missed = |key: &&InstanceKey| picture.current(key).is_none() && commits.suspicion(key).is_some();
-        let missed: Vec<_> = picture.replicas(&self.failed).iter().filter(is_missed).collect();
-        let needed = picture.registry.cluster(self.cluster).and_then(|it| it.durable_wait_count).unwrap_or(1).max(1);
-        if missed.len() < needed as usize || self.may_lose(Some(1), round.policy) {
-            return Ok(());
-        }
-        Err(refusal(format!("acknowledged commits may have reached only {}, which does not answer", missed[0])))
-    }
-
     /// Whether no client was told of the commits that only this server has, because they were still waiting.
     pub(super) fn has_only_waiting_commits(&self, key: &InstanceKey, candidate: &Instance, picture: &Picture) -> bool {
         let Some(commits) = self.waiting_commits(candidate, picture).filter(|it| it.always_wait) else { return false };
@@ -71,36 +47,42 @@ impl Recovery {
             Some(primary) if *key == self.failed => {
                 primary.version.flavor == Flavor::Mariadb && primary.semi_sync.is_source_active
             }
-            _ => !commits.may_acknowledge(key),
+            _ => !commits.may_have_acknowledged(key),
         }
     }
 
     /// `None` if the failed primary's commits did not wait for replicas.
     fn waiting_commits<'a>(&'a self, candidate: &'a Instance, picture: &'a Picture) -> Option<Commits<'a>> {
         let cluster = picture.registry.cluster(self.cluster)?;
-        let commits = |sync: SemiSync, safe_until_ms| {
-            let always_wait = sync.waits_long() || cluster.protection.is_on();
-            Commits { primary: &self.failed, candidate, picture, sync, always_wait, safe_until_ms }
-        };
         let sighting = picture.sightings.get(&self.failed);
-        let Some((sighting, answer)) =
-            sighting.and_then(|it| Some((it, it.instance.as_ref().or(it.superseded.as_ref())?)))
-        else {
-            let wait_count = cluster.durable_wait_count.or(cluster.protection.is_on().then_some(1))?;
-            let sync =
-                SemiSync { wait_count, timeout_ms: SemiSync::TIMEOUT_MS_MAX, clients: u32::MAX, ..SemiSync::default() };
-            return Some(commits(sync, None));
+        let answer = sighting.and_then(|it| it.instance.as_ref().or(it.superseded.as_ref()));
+        let seen = self.last_seen.clone().or_else(|| Some((sighting?.seen_ms, answer?.semi_sync.clone())));
+        // Of a primary that was just promoted, only an answer as a replica may be known.
+        let is_answer_of_primary = self.last_seen.is_some() || picture.instance(&self.failed).is_some();
+        let is_seen_waiting =
+            |it: &SemiSync| if is_answer_of_primary { it.is_source_active } else { self.was_semi_sync };
+        // One that has come back with less may have ended the protection, but not what its commits had waited for.
+        let is_protected =
+            cluster.protection.is_on() || (self.is_synchronous && picture.before_rewind(&self.failed).is_some());
+        let sync = match &seen {
+            Some((_, sync)) if is_seen_waiting(sync) => sync.clone(),
+            Some(_) if !is_protected => return None,
+            _ => SemiSync {
+                wait_count: cluster.durable_wait_count.or(is_protected.then_some(1))?,
+                timeout_ms: SemiSync::TIMEOUT_MS_MAX,
+                clients: picture.registry.server(&self.failed)?.acknowledger_count,
+                ..SemiSync::default()
+            },
         };
-        let (seen_ms, sync) = self.last_seen.clone().unwrap_or_else(|| (sighting.seen_ms, answer.semi_sync.clone()));
-        let is_answer_of_primary = self.last_seen.is_some() || sighting.instance.is_some();
-        let was_seen_waiting = if is_answer_of_primary { sync.is_source_active } else { self.was_semi_sync };
-        // After a restart, it may have been reopened since its last answer.
-        let may_be_reopened = cluster.protection.is_on() && picture.before_rewind(&self.failed).is_none();
-        let safe_until_ms = match sighting.history.around(&candidate.executed) {
-            (_, None) if !candidate.has_less_than(answer) => Some(seen_ms),
-            (covered_ms, _) => covered_ms.map(|covered_ms| covered_ms.min(seen_ms)),
-        };
-        (was_seen_waiting || may_be_reopened).then(|| commits(sync, safe_until_ms))
+        let safe_until_ms =
+            sighting.zip(answer).zip(seen).and_then(|((sighting, answer), (seen_ms, _))| {
+                match sighting.history.around(&candidate.executed) {
+                    (_, None) if !candidate.has_less_than(answer) => Some(seen_ms),
+                    (covered_ms, _) => covered_ms.map(|covered_ms| covered_ms.min(seen_ms)),
+                }
+            });
+        let always_wait = sync.waits_long() || is_protected;
+        Some(Commits { primary: &self.failed, candidate, picture, sync, always_wait, safe_until_ms })
     }
 }
 
@@ -120,34 +102,27 @@ impl Commits<'_> {
     /// Why a replica may have acknowledged a commit that it can't pass on; `None` if it is cleared.
     fn suspicion(&self, key: &InstanceKey) -> Option<&'static str> {
         if self.picture.current(key).is_none() {
-            (self.may_acknowledge(key) && !self.has_left_in_time(key)).then_some("does not answer")
+            self.may_have_acknowledged(key).then_some("does not answer")
         } else if self.has_restarted(key) {
             // It may have acknowledged for too short a time to be seen. Only the primary's count rules that out.
             let are_all_found = self.picture.acknowledgers(self.primary).filter(|it| !self.has_restarted(it)).count()
                 >= self.sync.clients.max(1) as usize;
-            (self.may_acknowledge(key) || !are_all_found).then_some("has restarted")
+            (self.may_have_acknowledged(key) || !are_all_found).then_some("has restarted")
         } else {
             let discarded = self.picture.registry.discarded(key, &self.picture.sightings)?;
             let is_missed = discarded.beyond(&self.candidate.executed) > 0;
-            (self.may_acknowledge(key) && is_missed).then_some("has discarded its relay log")
+            (self.may_have_acknowledged(key) && is_missed).then_some("has discarded its relay log")
         }
     }
 
-    /// Whether it was set to acknowledge at any time at which the candidate may have missed a commit.
-    fn may_acknowledge(&self, key: &InstanceKey) -> bool {
-        let until_ms = self.picture.registry.server(key).and_then(|server| server.acknowledged_until_ms);
-        until_ms > self.safe_until_ms || self.picture.instance(key).is_none_or(|it| it.semi_sync.may_acknowledge())
-    }
-
-    /// Whether a silent replica was gone before any commit that the candidate lacks. Its silence is no proof, since it may
-    /// only be cut off from us: the primary must have lost it too.
-    fn has_left_in_time(&self, key: &InstanceKey) -> bool {
+    /// Whether it may have acknowledged a commit that the candidate lacks.
+    fn may_have_acknowledged(&self, key: &InstanceKey) -> bool {
         let Picture { registry, sightings, .. } = self.picture;
-        let silent_since_ms = registry.server(key).and_then(|server| server.silent_since_ms);
-        let was_silent = silent_since_ms.is_some_and(|since_ms| {
-            Some(since_ms) < self.safe_until_ms && sightings.get(key).is_none_or(|it| it.seen_ms <= since_ms)
-        });
-        was_silent && !self.picture.is_still_connected(key, self.primary, &self.sync)
+        if registry.server(key).is_some_and(|server| server.source.as_ref() != Some(self.primary)) {
+            // Its watermark is that of a different source.
+            return registry.enabled_until_ms(key, sightings) > self.safe_until_ms;
+        }
+        registry.may_have_acknowledged_more(key, sightings, |it| it.is_received_by(self.candidate))
     }
 
     /// Whether a replica may have restarted after a commit that the candidate lacks. That may discard its relay log.

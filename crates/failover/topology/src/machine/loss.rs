@@ -1,7 +1,7 @@
 //! Says what a promotion loses, as far as that is known. Any such loss needs force, or a policy that allows it.
 
 use super::Round;
-use crate::protection::Backlog;
+use crate::protection::Watermark;
 use crate::recovery::{Kind, Recovery};
 use crate::{Gtids, Instance, InstanceKey, Picture, Policy, Position, Protection, RecoveryError};
 
@@ -56,13 +56,13 @@ impl Recovery {
         let known = received.fold(old.unwrap_or_default(), Gtids::union);
         let known = picture.before_rewind(&self.failed).iter().fold(known, Gtids::union);
         match self.backlog(picture) {
-            Some(Backlog::Gtids(backlog)) => known.union(backlog),
+            Some(Watermark::Gtids(backlog)) => known.union(backlog),
             _ => known,
         }
     }
 
     /// What the old primary has committed before its commits began to wait, if no replica was seen with all of that.
-    fn backlog<'a>(&self, picture: &'a Picture) -> Option<&'a Backlog> {
+    fn backlog<'a>(&self, picture: &'a Picture) -> Option<&'a Watermark> {
         match &picture.registry.cluster(self.cluster)?.protection {
             Protection::Begun(backlog) => Some(backlog),
             _ => None,
@@ -71,7 +71,7 @@ impl Recovery {
 
     /// How far the old primary's binary log is known to have had such transactions, for a cluster without GTIDs.
     fn known_end(&self, candidate: &Instance, picture: &Picture) -> Option<Position> {
-        if let Some(Backlog::Position(end)) = self.backlog(picture) {
+        if let Some(Watermark::Position(end)) = self.backlog(picture) {
             return Some(end.clone());
         }
         let old = picture.instance(&self.failed).filter(|_| !self.had_all_acknowledged && !candidate.has_gtids)?;

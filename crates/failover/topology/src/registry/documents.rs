@@ -21,7 +21,7 @@ use super::Registry;
 
 const FAMILY: &str = "failover/";
 const PREFIX: &str = "failover/1/";
-const MINOR_VERSION: u32 = 6;
+const MINOR_VERSION: u32 = 7;
 
 #[derive(Debug, thiserror::Error)]
 enum Unreadable {

@@ -2,7 +2,7 @@
 
 use super::discovery::Sightings;
 use super::{Cluster, ClusterId, Registry};
-use crate::protection::Backlog;
+use crate::protection::Watermark;
 use crate::{Gtids, Instance, InstanceKey, Policy, Protection, Sighting};
 
 impl Cluster {
@@ -22,10 +22,14 @@ impl Cluster {
         self.is_synchronous && !self.requires_semi_sync
     }
 
-    /// Whether an answer of its primary is from before commits began to wait. A new leader may get only such an answer.
-    pub(crate) fn has_waited_since(&self, answer: &Instance) -> bool {
-        let is_older = |(started_s, uptime_s)| answer.started_s == Some(started_s) && answer.uptime_s <= uptime_s;
-        self.protection.is_on() && !answer.semi_sync.is_in_force() && self.waits_since_s.is_some_and(is_older)
+    /// Whether its commits wait for a replica, by the record and by any later answer of its primary. A new leader may get
+    /// only an earlier one.
+    pub(crate) fn is_protected(&self, answer: Option<&Instance>) -> bool {
+        let is_earlier = |it: &Instance| {
+            self.waits_since_s
+                .is_some_and(|(started_s, uptime_s)| it.started_s == Some(started_s) && it.uptime_s <= uptime_s)
+        };
+        self.protection.is_on() && answer.is_none_or(|it| is_earlier(it) || !it.may_have_committed_alone())
     }
 }
 
@@ -71,7 +75,6 @@ impl Registry {
         sightings: &Sightings,
         policy: &Policy,
     ) -> Protection {
-        let end = primary.binlog.as_ref().map(|binlog| binlog.position.clone()).unwrap_or_default();
         let acknowledgers = || self.acknowledgers_of(&cluster.primary, sightings);
         let is_received =
             |gtids: &Gtids| acknowledgers().filter_map(Sighting::current).any(|it| gtids.beyond(&it.received()) == 0);
@@ -87,19 +90,14 @@ impl Registry {
             }
             Protection::Off => Protection::begun_on(primary),
             _ if primary.may_have_committed_alone() => Protection::Off,
-            Protection::Full => released.cloned().map(Backlog::Gtids).map_or(Protection::Full, Protection::Begun),
+            Protection::Full => released.cloned().map(Watermark::Gtids).map_or(Protection::Full, Protection::Begun),
             // It has reset its binary log, so no replica will ever get that.
-            Protection::Begun(backlog) if !end.file.is_empty() && !backlog.is_within(&primary.executed, &end) => {
-                Protection::Off
-            }
-            Protection::Begun(Backlog::Gtids(backlog)) if let Some(released) = released => {
-                Protection::Begun(Backlog::Gtids(backlog.clone().union(released)))
+            Protection::Begun(backlog) if !backlog.is_within_source(primary) => Protection::Off,
+            Protection::Begun(Watermark::Gtids(backlog)) if let Some(released) = released => {
+                Protection::Begun(Watermark::Gtids(backlog.clone().union(released)))
             }
             begun @ Protection::Begun(backlog) => {
-                let has_backlog = |replica: &Instance| {
-                    replica.channel().is_some_and(|it| backlog.is_within(&replica.received(), &it.received_position))
-                };
-                let is_full = acknowledgers().filter_map(Sighting::current).any(has_backlog);
+                let is_full = acknowledgers().filter_map(Sighting::current).any(|it| backlog.is_received_by(it));
                 if is_full { Protection::Full } else { begun.clone() }
             }
         }

@@ -190,6 +190,7 @@ impl Registry {
         for (key, sighting) in sightings {
             self.note_rewinding(key, sightings);
             self.note_relay_log(key, sightings);
+            self.note_acknowledgements(key, sightings);
             self.note_filters(key, sightings);
             let is_noted = self.server(key).is_none_or(|it| it.has_hidden_differences || it.same_as.is_some());
             if !is_noted && sighting.current().is_some_and(|it| self.shares_server_id(key, it)) {

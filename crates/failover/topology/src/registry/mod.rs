@@ -3,6 +3,7 @@
 //!
 //! Only the leader changes it: it edits a copy, and commits the [documents](Registry::changes_since) that differ.
 
+mod acknowledgements;
 mod annotations;
 mod clusters;
 mod discovery;
@@ -14,7 +15,7 @@ mod recoveries;
 mod relay_logs;
 mod rewinds;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -24,6 +25,7 @@ pub(crate) use clusters::declared_alias;
 pub use documents::DocumentError;
 pub use rebuilds::Rebuild;
 
+use crate::protection::Watermark;
 use crate::recovery::Recovery;
 use crate::{
     Action, ChannelOptions, ClusterFilter, GroupKind, Gtids, Instance, InstanceKey, Labels, LastAddress, PromotionRule,
@@ -102,6 +104,8 @@ pub struct Server {
     pub(crate) before_rewind: Option<Gtids>,
     /// When its process started. For a primary, this is noted only once the restart has been checked for such a loss.
     pub(crate) started_s: Option<u64>,
+    /// The replicas that must answer before that check can end.
+    pub(crate) witnesses: BTreeSet<InstanceKey>,
     /// When an operator last accepted such a loss.
     pub(crate) rewind_accepted_ms: Option<u64>,
     /// For MariaDB: what its primary had with this server's `server_id`, when it last lacked none of that.
@@ -124,6 +128,8 @@ pub struct Server {
     /// Until when it may have acknowledged commits; `u64::MAX` while it does. A restart or a repair may turn that off.
     /// It is in the future while it may have been told to begin.
     pub(crate) acknowledged_until_ms: Option<u64>,
+    /// What its source had once this replica could no longer acknowledge, with the time of that answer.
+    pub(crate) watermark: Option<(u64, Watermark)>,
     /// How many replicas acknowledged its commits when it last answered.
     pub(crate) acknowledger_count: u32,
     /// In a durable cluster: a time after its last start at which it had received all that its source had.

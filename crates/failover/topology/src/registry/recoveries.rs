@@ -255,6 +255,7 @@ impl Registry {
             self.readmit(&key);
             self.edit_if_known(&key, |it| {
                 (it.left_stopped, it.last_answer, it.lagging_since_ms, it.before_rewind) = (None, None, None, None);
+                (it.watermark, it.witnesses) = Default::default();
             });
         }
         for cluster in self.clusters.values_mut() {

@@ -6,25 +6,8 @@ use crate::{Gtids, InstanceKey, Thread};
 
 /// By how much two estimates of a server's start may differ: uptimes are whole seconds, and probes take time.
 const START_TOLERANCE_MS: u64 = 5_000;
-/// For how long a replica counts as acknowledging after it was to be told to, whatever older probes say.
-const ORDER_VALID_MS: u64 = 60_000;
 
 impl Registry {
-    /// Notes that a replica is about to be told to acknowledge. The next leader may never see that it does.
-    pub fn expect_acknowledgements(&mut self, key: &InstanceKey, now_ms: u64) {
-        self.edit_if_known(key, |server| server.acknowledged_until_ms = Some(now_ms + ORDER_VALID_MS));
-    }
-
-    /// Notes that a replica has been told to stop acknowledging, which ends an earlier order to begin.
-    pub fn expect_no_acknowledgements(&mut self, key: &InstanceKey, now_ms: u64) {
-        self.edit_if_known(key, |server| {
-            // If it was seen to acknowledge, only a probe shows that it has stopped.
-            if let Some(until_ms) = server.acknowledged_until_ms.as_mut().filter(|it| **it != u64::MAX) {
-                *until_ms = now_ms.min(*until_ms);
-            }
-        });
-    }
-
     /// What a replica had received before it discarded its relay log, if it still lacks some of that.
     pub(crate) fn discarded<'a>(&'a self, key: &InstanceKey, sightings: &'a Sightings) -> Option<&'a Gtids> {
         let server = self.server(key)?;
@@ -51,23 +34,8 @@ impl Registry {
         let is_outdated = is_durable && sighting.may_have_started_after(noted_ms);
         let caught_up_ms = is_outdated.then(last_caught_up_ms).flatten().or(server.caught_up_ms);
         let discarded = self.discarded(key, sightings).cloned();
-        let until_ms = match server.acknowledged_until_ms {
-            _ if instance.semi_sync.may_acknowledge() => Some(u64::MAX),
-            Some(u64::MAX) => Some(sighting.seen_ms),
-            until_ms => until_ms,
-        };
-        let acknowledger_count = instance.semi_sync.clients;
-        if discarded != server.discarded
-            || acknowledger_count != server.acknowledger_count
-            || caught_up_ms != server.caught_up_ms
-            || until_ms != server.acknowledged_until_ms
-        {
-            self.edit_if_known(key, |server| {
-                server.acknowledged_until_ms = until_ms;
-                server.acknowledger_count = acknowledger_count;
-                server.discarded = discarded;
-                server.caught_up_ms = caught_up_ms;
-            });
+        if (&discarded, caught_up_ms) != (&server.discarded, server.caught_up_ms) {
+            self.edit_if_known(key, |server| (server.discarded, server.caught_up_ms) = (discarded, caught_up_ms));
         }
     }
 }

@@ -3,6 +3,9 @@
 //! Its GTIDs alone can't show that: if it is writable, new transactions get the numbers of the lost ones. So what it had when
 //! it started is compared with what it, and its replicas, were seen to have before.
 
+use std::collections::BTreeSet;
+
+use super::acknowledgements::ONGOING;
 use super::discovery::Sightings;
 use super::{Registry, Server, Standing};
 use crate::sighting::Restart;
@@ -29,9 +32,61 @@ impl Registry {
 
     /// A silent replica that may have transactions that a restarted primary has lost, if nothing else can tell.
     pub(crate) fn missing_witness(&self, key: &InstanceKey, sightings: &Sightings) -> Option<&InstanceKey> {
-        self.restarted(key, sightings).filter(|primary| primary.restart.is_none())?;
-        let mut replicas = self.replicas_of(key).map(|(key, _)| key);
-        replicas.find(|replica| sightings.get(replica).is_none_or(|sighting| !sighting.is_up))
+        let primary = self.restarted(key, sightings)?;
+        match self.witnesses(key, &primary, sightings) {
+            Some(witnesses) => witnesses.first().copied(),
+            None => {
+                let mut replicas = self.replicas_of(key).map(|(it, _)| it);
+                replicas.find(|it| primary.restart.is_none() && is_silent(it, sightings))
+            }
+        }
+    }
+
+    /// The silent replicas that may have the last commits of a restarted primary. `None` unless those waited for a replica.
+    fn witnesses(&self, key: &InstanceKey, primary: &Restarted, sightings: &Sightings) -> Option<Vec<&InstanceKey>> {
+        let Restarted { instance, restart, .. } = primary;
+        let recorded = &self.server(key)?.witnesses;
+        let has_waited = self.cluster_of(key)?.is_protected(Some(instance))
+            || restart.as_ref().is_some_and(|it| it.before.semi_sync.is_in_force());
+        // A power cut may have taken commits that no probe has seen, along with the relay logs of the replicas that answer.
+        let may_have_lost = match restart {
+            Some(restart) => restart.before.binlog.as_ref().is_none_or(|binlog| !binlog.is_synced),
+            None => recorded.is_empty(),
+        };
+        let has_left_before = |replica: &InstanceKey, server: &Server| {
+            let before_ms = restart.as_ref().map(|it| it.before_ms);
+            let was_silent = server.silent_since_ms.is_some_and(|since_ms| Some(since_ms) < before_ms);
+            (was_silent || server.acknowledged_until_ms == Some(ONGOING))
+                && !self.may_have_acknowledged_more(replica, sightings, |it| it.is_within_source(instance))
+        };
+        let witnesses = self.servers().filter(|(replica, server)| {
+            server.source.as_ref() == Some(key)
+                && server.standing == Standing::Member
+                && is_silent(replica, sightings)
+                && (recorded.contains(replica) || (may_have_lost && !has_left_before(replica, server)))
+        });
+        (has_waited || !recorded.is_empty()).then(|| witnesses.map(|(replica, _)| replica).collect())
+    }
+
+    /// Records whom a read-only primary waits for, since what shows that does not last. If somebody opens it meanwhile, it
+    /// may use GTIDs again that those replicas have.
+    fn note_witnesses(&mut self, key: &InstanceKey, sightings: &Sightings) {
+        let Some(server) = self.server(key) else { return };
+        let is_primary = self.cluster_of(key).is_some_and(|cluster| cluster.primary == *key);
+        let primary = self.restarted(key, sightings);
+        if is_primary && primary.is_none() {
+            return;
+        }
+        let is_open = primary.as_ref().is_some_and(|it| !it.instance.is_read_only);
+        let missing = primary.and_then(|it| self.witnesses(key, &it, sightings)).unwrap_or_default();
+        let mut witnesses: BTreeSet<InstanceKey> = missing.into_iter().cloned().collect();
+        if is_open && !server.witnesses.is_empty() {
+            std::mem::take(&mut witnesses).iter().for_each(|replica| self.set_diverged(replica));
+            let started_s = sightings[key].current().and_then(|it| it.started_s);
+            self.edit_if_known(key, |server| (server.witnesses, server.started_s) = (witnesses, started_s));
+        } else if !is_open && witnesses != server.witnesses {
+            self.edit_if_known(key, |server| server.witnesses = witnesses);
+        }
     }
 
     /// How many transactions a successor lacks that a server has committed since it came back with less. Their GTIDs were
@@ -68,7 +123,8 @@ impl Registry {
             Some(Restart::new(before, before_ms, instance, sighting.seen_ms))
         });
         let is_new_process = server.started_s.zip(instance.started_s).is_some_and(|(noted, now)| noted != now);
-        (restart.is_some() || is_new_process).then_some(Restarted { instance, seen_ms: sighting.seen_ms, restart })
+        let is_unchecked = is_new_process || !server.witnesses.is_empty();
+        (restart.is_some() || is_unchecked).then_some(Restarted { instance, seen_ms: sighting.seen_ms, restart })
     }
 
     /// The replicas whose data says something about their source. One in maintenance may be being reloaded.
@@ -90,6 +146,7 @@ impl Registry {
                 server.started_s = started_s;
             });
         }
+        self.note_witnesses(key, sightings);
         if self.is_rewind_accepted(key, &sightings[key]) {
             self.accept_rewind(key, sightings[key].seen_ms);
         }
@@ -114,15 +171,23 @@ impl Registry {
         let led = self.cluster_of(key).filter(|cluster| cluster.primary == *key);
         let others = led.into_iter().flat_map(|cluster| self.servers_of(cluster.id)).filter(|(it, _)| *it != key);
         for other in others.map(|(it, _)| it.clone()).collect::<Vec<_>>() {
-            self.edit_if_known(&other, |server| {
-                server.may_have_diverged = true;
-                if server.standing == Standing::Member {
-                    server.standing = Standing::Stray(String::new());
-                }
-            });
+            self.set_diverged(&other);
         }
         self.edit_if_known(key, |it| (it.before_rewind, it.rewind_accepted_ms) = (None, Some(now_ms)));
     }
+
+    fn set_diverged(&mut self, key: &InstanceKey) {
+        self.edit_if_known(key, |server| {
+            server.may_have_diverged = true;
+            if server.standing == Standing::Member {
+                server.standing = Standing::Stray(String::new());
+            }
+        });
+    }
+}
+
+fn is_silent(key: &InstanceKey, sightings: &Sightings) -> bool {
+    sightings.get(key).is_none_or(|sighting| !sighting.is_up)
 }
 
 impl Restarted<'_> {

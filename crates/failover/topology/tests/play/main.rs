@@ -31,7 +31,7 @@ use quorate_topology::*;
 
 use self::servers::{Described, OBSERVERS, key};
 
-quorate_transcript::transcripts!(play: analysis, discovery, durability, evidence, feeds, fitness, listing, losses, outages, overtaken, promotion, protection, rebuilds, restarts, rivals, setbacks, takeover, trust, upkeep_after);
+quorate_transcript::transcripts!(play: acknowledgements, analysis, discovery, durability, evidence, feeds, fitness, listing, losses, outages, overtaken, promotion, protection, rebuilds, restarts, rivals, setbacks, takeover, trust, upkeep_after);
 
 #[derive(Default)]
 struct World {
@@ -127,7 +127,6 @@ impl World {
             ["end-maintenance", name] => self.registry.end_maintenance(&key(name)).unwrap(),
             ["accept-data", name] => return self.registry.accept_data(&key(name)).err().map(|it| format!("{it}\n")),
             ["discover", name] => self.registry.add(&key(name), self.now_ms).unwrap(),
-            ["will-acknowledge", name] => self.registry.expect_acknowledgements(&key(name), self.now_ms),
             ["closed-by-lease", name] => self.registry.note_leases(|it| *it == key(name)),
             ["review"] => return Some(self.review()),
             ["published"] => return Some(self.published()),
@@ -419,7 +418,7 @@ fn documents_of_version_1_are_read() {
     for name in ["documents.txt", "documents-1.1.txt"] {
         assert_eq!(read_fixture(name).votes, []);
     }
-    for minor in 2..=6 {
+    for minor in 2..=7 {
         assert_eq!(read_fixture(&format!("documents-1.{minor}.txt")).votes, votes_of_each_kind());
     }
 }

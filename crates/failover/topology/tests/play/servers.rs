@@ -122,6 +122,7 @@ impl Described {
             "same-as" => it.identity = value.to_owned(),
             "version" => it.version = Version::parse(value, ""),
             "no-gtids" => (it.has_gtids, it.gtid_mode) = (false, "OFF".to_owned()),
+            "synced" => it.binlog.as_mut().unwrap().is_synced = true,
             "no-relaying" => it.binlog.as_mut().unwrap().has_replicated = false,
             "format" => {
                 let formats = [BinlogFormat::Statement, BinlogFormat::Mixed, BinlogFormat::Row];
