@@ -79,7 +79,6 @@ impl<T> Ask<T> {
     }
 
     /// Makes an error name the type of the message, the actor, its kind, its node and the cause.
-    #[expect(clippy::result_large_err, reason = "callers match on it, and the future is larger")]
     pub async fn explained(self) -> Result<T, Explained<AskError>> {
         let target = self.target.clone();
         let began = Instant::now();
@@ -174,7 +173,7 @@ impl<T> Future for Ask<T> {
             }
         };
         if let Err(error) = &outcome {
-            log_failed_ask(*error, &self.target);
+            log_failed_ask(error, &self.target);
         }
         *self.project().overdue = None;
         Poll::Ready(outcome)

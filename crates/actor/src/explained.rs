@@ -70,9 +70,9 @@ impl<E> Explained<E> {
     /// Explains the error of a wait that `began` then.
     pub(crate) async fn find(error: E, recipient: Arc<dyn Recipient>, began: Instant) -> Self
     where
-        E: Copy + Into<AskError>,
+        E: Clone + Into<AskError>,
     {
-        let cause = search(error.into(), &recipient, began).await;
+        let cause = search(error.clone().into(), &recipient, began).await;
         Self { cause, ..Self::new(error, recipient) }
     }
 
@@ -93,7 +93,7 @@ impl<E: Error> Error for Explained<E> {}
 
 /// Logs a failed ask, unless it is a dead letter or its error has the names already.
 #[cold]
-pub(crate) fn log_failed_ask(error: AskError, recipient: &Arc<dyn Recipient>) {
+pub(crate) fn log_failed_ask(error: &AskError, recipient: &Arc<dyn Recipient>) {
     // The libraries repeat their own requests, and report what matters.
     let is_own = ["quorate_actor::", "quorate_grid::"].iter().any(|it| recipient.message_type_name().starts_with(it));
     if matches!(error, AskError::Unanswered | AskError::TimedOut)
@@ -105,12 +105,11 @@ pub(crate) fn log_failed_ask(error: AskError, recipient: &Arc<dyn Recipient>) {
 }
 
 /// The steps whose failure leads to this error.
-fn suspects(error: AskError) -> &'static [Step] {
+fn suspects(error: &AskError) -> &'static [Step] {
     use SendError::{ConnectionLost, Stopped, Undecodable, Unencodable, Unreachable};
     match error {
         AskError::Unanswered => &[Step::Handler, Step::Answer],
         AskError::Undelivered(Stopped) => &[Step::Handler],
-        AskError::Activation(detail) if detail.is_shortened() => &[Step::Handler],
         AskError::Undelivered(Unencodable) => &[Step::Encoding],
         AskError::Undelivered(Undecodable) => &[Step::Decoding],
         AskError::Undelivered(Unreachable | ConnectionLost) | AskError::TimedOut => &[Step::Connection],
@@ -121,10 +120,10 @@ fn suspects(error: AskError) -> &'static [Step] {
 /// It is boxed, so that it adds nothing to the size of a handler's future.
 fn search(error: AskError, recipient: &Arc<dyn Recipient>, began: Instant) -> BoxFuture<'_, Option<String>> {
     let searching = async move {
-        let mut found = newest(error, recipient).await;
+        let mut found = newest(&error, recipient).await;
         if error == AskError::Unanswered && found.as_ref().is_none_or(|(_, cause)| cause.age > began.elapsed()) {
             sleep(REPORT_TIME).await;
-            found = newest(error, recipient).await;
+            found = newest(&error, recipient).await;
         }
         let (step, Cause { age, text }) = found?;
         let what = match step {
@@ -140,7 +139,7 @@ fn search(error: AskError, recipient: &Arc<dyn Recipient>, began: Instant) -> Bo
     Box::pin(async { timeout(SEARCH_TIME, searching).await.ok()? })
 }
 
-async fn newest(error: AskError, recipient: &Arc<dyn Recipient>) -> Option<(Step, Cause)> {
+async fn newest(error: &AskError, recipient: &Arc<dyn Recipient>) -> Option<(Step, Cause)> {
     let pid = recipient.clone().into_pid();
     let mut found = Vec::new();
     for &step in suspects(error) {

@@ -21,14 +21,14 @@
 //! | spread work over several actors | [`router`] | |
 //! | see what goes on | [`System::metrics`], [`DeadLetter`], [`Props::traced`], [`middleware`] | |
 //! | follow a trace across actors and nodes | [`trace`] | `opentelemetry` |
-//! | keep state through restarts | `persistence` | `persistence`, `redb`, `consul`, `postgres`, `mysql` |
+//! | keep state through restarts | `persistence` | `persistence`, `redb`, `consul` |
 //! | know which values can be sent and stored | `encoding` | `persistence`, `remote` |
 //! | reach actors on other hosts | `remote` | `remote`, `tls`, `protoactor` |
 //! | have an actor live once in a cluster | `cluster` | `cluster`, `consul` |
 //! | look into a running node | `admin` | `admin` |
 //! | test actors | `testkit` | `testkit` |
 //!
-//! No feature is on by default, and `full` turns on all but `postgres`, `mysql` and `opentelemetry`. The [`guide`] says
+//! No feature is on by default, and `full` turns on all but `opentelemetry`. The [`guide`] says
 //! [what each path promises](guide::delivery), and has a page for those who
 //! [know another actor system](guide::coming_from).
 //!

@@ -13,7 +13,7 @@ use crate::send_error::SendError;
 pub const ASK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a request got no answer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum AskError {
     /// The request did not reach the actor. Only after [`SendError::ConnectionLost`] may it have been handled.

@@ -7,7 +7,7 @@ from page import ROOT, check
 # The operating system and dig print these.
 FROM_OTHERS = {"Connection refused", "Address already in use", "NXDOMAIN", "SERVFAIL"}
 # The libraries are not part of an agent.
-LIBRARIES = {"actor", "actor-macros", "grid", "grid-model"}
+LIBRARIES = {"actor", "actor-macros", "actor-sql", "grid", "grid-model"}
 
 
 def source() -> str:

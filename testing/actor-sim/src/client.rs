@@ -115,7 +115,7 @@ impl Client {
     pub(crate) async fn ask(&self, to: Identity) -> Result<u64, AskError> {
         let (call, address) = self.prepare(to);
         let outcome = address.ask(|reply| Order::Ask(call.number, reply)).timeout(TIMEOUT).await;
-        self.world.history.record(Event::Asked(call, outcome));
+        self.world.history.record(Event::Asked(call, outcome.clone()));
         outcome
     }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use fastrand::Rng;
 use futures_util::future::try_join;
 use quorate_actor::Task;
-use quorate_grid::flow::Failed;
+use quorate_grid::flow::FlowError;
 use quorate_grid::hosts::{Deliveries, Feeder, Host};
 use quorate_grid::{Port, Runner, Signals};
 use tokio::time::{sleep, timeout};
@@ -60,12 +60,12 @@ impl Pipe {
         }
     }
 
-    async fn run(&self, host: &Host, random: Rng) -> Result<(), Failed> {
+    async fn run(&self, host: &Host, random: Rng) -> Result<(), FlowError> {
         let (feeder, deliveries) = host.feeder(&self.index.to_string()).await?;
         try_join(self.send(feeder, random), self.receive(deliveries)).await.map(drop)
     }
 
-    async fn send(&self, mut feeder: Feeder, mut random: Rng) -> Result<(), Failed> {
+    async fn send(&self, mut feeder: Feeder, mut random: Rng) -> Result<(), FlowError> {
         let mut sent = feeder.position().and_then(<[u8]>::first_chunk).map_or(0, |it| u64::from_le_bytes(*it));
         if self.variant == Variant::IgnoresPosition {
             sent = self.stored().accepted;
@@ -85,7 +85,7 @@ impl Pipe {
         }
     }
 
-    async fn receive(&self, mut deliveries: Deliveries) -> Result<(), Failed> {
+    async fn receive(&self, mut deliveries: Deliveries) -> Result<(), FlowError> {
         while let Some(delivery) = deliveries.recv().await? {
             if self.variant == Variant::AcknowledgesEarly {
                 deliveries.acknowledge(delivery.number).await?;

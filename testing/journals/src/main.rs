@@ -15,7 +15,7 @@ mod storage;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_actor::persistence::{SqlJournal, SqlJournalBuilder};
+use quorate_actor_sql::{SqlJournal, SqlJournalBuilder};
 
 /// Longer than any stall of a busy machine.
 const LONG: Duration = Duration::from_secs(120);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_actor::persistence::{SqlJournal, SqlJournalBuilder};
+use quorate_actor_sql::{SqlJournal, SqlJournalBuilder};
 
 use crate::Database;
 use crate::conformance::{events, fill, read_all};

@@ -7,7 +7,8 @@ use std::fs::File;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_actor::persistence::{Change, Durability, EventSourced, Journal, PersistenceError, Persistent, SqlJournal};
+use quorate_actor::persistence::{Change, EventSourced, Journal, PersistenceError, Persistent};
+use quorate_actor_sql::{Durability, SqlJournal};
 use serde::{Deserialize, Serialize};
 
 use crate::conformance::{ZERO, events};

@@ -145,7 +145,7 @@ use crate::{
 };
 
 /// Why a method that returns a `Result` gave no value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallError<E> {
     /// The method ran, and returned this error.
     #[error("{0}")]
@@ -172,7 +172,6 @@ impl<T, E> Call<T, E> {
     }
 
     /// Makes the lack of an answer name the grain, its kind, its node and the cause. The method's own result is inside.
-    #[expect(clippy::result_large_err, reason = "callers match on it, and the future is larger")]
     pub async fn explained(self) -> Result<Result<T, E>, Explained<AskError>> {
         self.ask.explained().await
     }

@@ -16,9 +16,7 @@ pub(super) struct Fingerprint {
     pub(super) shape: u64,
     /// Covers the numbers, texts and bytes.
     content: u64,
-    /// Whether JSON would write `null` for a `Some` or a float.
-    pub(super) has_false_null: bool,
-    /// Covers what a plain form can lose: those nulls, and the scopes of IPv6 addresses.
+    /// Covers what a plain form can lose: a `Some` or a float that JSON writes as `null`, and the scopes of IPv6 addresses.
     pub(super) fragile: u64,
 }
 
@@ -154,7 +152,6 @@ impl Part<'_> {
 
     fn false_null_if(self, is_null: IsNull) -> Result<IsNull> {
         if is_null {
-            self.sum.fingerprint.update(|sum| Fingerprint { has_false_null: true, ..sum });
             self.mark_fragile();
         }
         Ok(is_null)

@@ -7,8 +7,8 @@ use serde::de::DeserializeOwned;
 
 use super::fingerprint::Fingerprint;
 use super::likeness::{Compare, by_discriminant};
-use super::token::{ESCAPE, Form};
-use super::{Error, Nesting, Result, check, decode_next, is_plain_only, writer};
+use super::token::ESCAPE;
+use super::{Error, Nesting, Result, check, decode_next};
 
 pub(crate) enum Encoded<T> {
     /// With the value as it was read back.
@@ -46,21 +46,6 @@ pub(crate) fn to_text<T: Serialize + DeserializeOwned>(value: &T) -> Result<Stri
     })
 }
 
-/// Like [`to_text`] for a type that can't be read back. Its reader may have a convention for `null`, so the JSON
-/// follows the extended form, after a space.
-pub(crate) fn to_text_unread<T: Serialize + ?Sized>(value: &T) -> Result<String> {
-    let has_false_null = Fingerprint::of(value)?.has_false_null;
-    let json = serde_json::to_string(value).map_err(|error| Error::new(&error))?;
-    // This enforces the limit on nesting.
-    quorate_json::value(&json).map_err(|error| Error::new(&error))?;
-    if !has_false_null || is_plain_only() {
-        return Ok(json);
-    }
-    let mut bytes = Vec::new();
-    writer::write(value, Form::Extended, &mut bytes)?;
-    Ok(format!("{} {json}", hexadecimal(&bytes)))
-}
-
 pub(crate) fn from_text<T: DeserializeOwned>(text: &str) -> Option<T> {
     let (extended, json) = split(text);
     extended
@@ -73,7 +58,7 @@ fn hexadecimal(bytes: &[u8]) -> String {
     "#".chars().chain(digits.filter_map(|digit| char::from_digit(digit.into(), 16))).collect()
 }
 
-/// The extended form and the JSON in a text.
+/// The extended form and the JSON in a text. Members of release 0.1 may write both.
 fn split(text: &str) -> (Option<Vec<u8>>, &str) {
     let Some(text) = text.strip_prefix('#') else { return (None, text) };
     let (digits, json) = text.split_once(' ').unwrap_or((text, ""));

@@ -106,8 +106,6 @@ pub(crate) use self::reader::Nesting;
 use self::reader::Reader;
 pub use self::settings::Settings;
 use self::settings::is_plain_only;
-#[expect(deprecated, reason = "earlier releases have them")]
-pub use self::settings::{allow_changes, set_plain_only};
 pub use self::stored::decode_stored;
 use self::token::Form;
 

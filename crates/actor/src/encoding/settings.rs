@@ -3,17 +3,9 @@
 use std::collections::BTreeSet;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex};
-
-use crate::lock;
+use std::sync::Arc;
 
 scoped_tls::scoped_thread_local!(static CURRENT: Settings);
-
-/// What the deprecated functions have set. It adds to all other settings.
-static IS_PROCESS_PLAIN_ONLY: AtomicBool = AtomicBool::new(false);
-static ALLOWED_IN_PROCESS: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
 
 /// How values are written. Give them to [`SystemBuilder::encoding`](crate::SystemBuilder::encoding).
 ///
@@ -85,25 +77,13 @@ impl Settings {
     }
 }
 
-/// Turns on [`Settings::plain_only`] for all systems of this process.
-#[deprecated(note = "use `SystemBuilder::encoding` with `Settings::plain_only`")]
-pub fn set_plain_only(is_on: bool) {
-    IS_PROCESS_PLAIN_ONLY.store(is_on, Relaxed);
-}
-
-/// Does [`Settings::allow_changes`] for all systems of this process.
-#[deprecated(note = "use `SystemBuilder::encoding` with `Settings::allow_changes`")]
-pub fn allow_changes<T: ?Sized>() {
-    lock(&ALLOWED_IN_PROCESS).insert(pointee(std::any::type_name::<T>()));
-}
-
 pub(super) fn is_plain_only() -> bool {
-    IS_PROCESS_PLAIN_ONLY.load(Relaxed) || (CURRENT.is_set() && CURRENT.with(|it| it.is_plain_only))
+    CURRENT.is_set() && CURRENT.with(|it| it.is_plain_only)
 }
 
 /// The names of the types that may change here.
-pub(super) fn allowed() -> BTreeSet<&'static str> {
-    &*lock(&ALLOWED_IN_PROCESS) | &*Settings::current().allowed
+pub(super) fn allowed() -> Arc<BTreeSet<&'static str>> {
+    Settings::current().allowed
 }
 
 /// serde looks through references and boxes.

@@ -5,12 +5,13 @@
 //! option and changing a variant with the default tagging don't.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::settings::{self, pointee};
 use super::standard::is_standard;
 
 pub(super) struct Survey {
-    allowed: BTreeSet<&'static str>,
+    allowed: Arc<BTreeSet<&'static str>>,
     /// Whether some part was left out, because it may change.
     pub(super) has_allowed: bool,
     /// For each level around the current part, the innermost type of the program's own. `None` if it may change.

@@ -29,7 +29,7 @@ pub const SNAPSHOT_BYTES_MAX: usize = 64 << 20;
 pub const PAGE_EVENTS_MAX: usize = 100;
 
 /// The most names in one answer of [`Journal::streams`], where a journal can choose.
-pub(super) const PAGE_STREAMS_MAX: usize = 1_000;
+pub const PAGE_STREAMS_MAX: usize = 1_000;
 
 /// The most bytes in the name of a stream. It is a part of each event's key.
 pub const STREAM_NAME_BYTES_MAX: usize = 512;
@@ -121,7 +121,8 @@ pub struct Head {
 }
 
 impl Head {
-    pub(super) fn check_name(stream: &str) -> Result<(), PersistenceError> {
+    /// Refuses a name that is too long for a stream.
+    pub fn check_name(stream: &str) -> Result<(), PersistenceError> {
         PersistenceError::check_size("bytes in the stream's name", stream.len(), STREAM_NAME_BYTES_MAX)
     }
 

@@ -69,7 +69,7 @@
 //! | [`MemoryJournal`] | `persistence` | restarts of actors | one process |
 //! | `RedbJournal` | `redb` | restarts of the process, loss of power | one process |
 //! | `KvJournal` | `consul` | the loss of a minority of the servers of Quorate or Consul | a cluster |
-//! | `SqlJournal` | `postgres`, `mysql` | whatever your PostgreSQL, MySQL or MariaDB survives | a cluster |
+//! | `SqlJournal` | the crate `quorate-actor-sql` | whatever your PostgreSQL, MySQL or MariaDB survives | a cluster |
 //!
 //! For another store, implement [`Journal`]. [`Head`] has the rules, so that a journal only has to keep bytes.
 //!
@@ -177,8 +177,6 @@ mod persistent;
 mod redb;
 mod replay;
 mod retry;
-#[cfg(any(feature = "mysql", feature = "postgres"))]
-mod sql;
 mod stored;
 mod versions;
 mod writer;
@@ -188,15 +186,13 @@ pub use durable::Durable;
 pub use error::PersistenceError;
 pub use journal::{
     APPEND_BYTES_MAX, APPEND_EVENTS_MAX, Change, Head, Journal, JournalFuture, Opened, PAGE_EVENTS_MAX,
-    SNAPSHOT_BYTES_MAX, STREAM_NAME_BYTES_MAX,
+    PAGE_STREAMS_MAX, SNAPSHOT_BYTES_MAX, STREAM_NAME_BYTES_MAX,
 };
 #[cfg(feature = "consul")]
 pub use kv::KvJournal;
 pub use memory::MemoryJournal;
 pub use persistent::Persistent;
 pub use replay::EventSourced;
-#[cfg(any(feature = "mysql", feature = "postgres"))]
-pub use sql::{Durability, SqlJournal, SqlJournalBuilder, SqlSetupError};
 pub use stored::Stored;
 
 #[cfg(feature = "redb")]

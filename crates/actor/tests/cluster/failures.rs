@@ -19,7 +19,7 @@ async fn failing_requests_and_stops_do_not_discard_what_follows() {
     worker(&client, 0).tell(Job::Stop).await.unwrap();
     give(&client, 0, 50..100).await;
     assert_eq!(count(&client, 0).await, 100);
-    assert_eq!(failing.await, [Err(AskError::Unanswered); 50]);
+    assert_eq!(failing.await, vec![Err(AskError::Unanswered); 50]);
     shop.assert_done(0, 100);
 }
 

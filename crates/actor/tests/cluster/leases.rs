@@ -44,7 +44,7 @@ async fn an_outage_of_the_provider_interrupts_no_handler() {
             actor.tell(Count::Add(1)).await.unwrap();
         }
         outage(&world, &members, time).await;
-        assert_eq!(join_all(requests).await, [Ok(()); 8]);
+        assert_eq!(join_all(requests).await, vec![Ok(()); 8]);
         for identity in 0..8 {
             locate(&members[0], &identity.to_string()).await;
         }

@@ -166,7 +166,7 @@ async fn a_handler_waits_for_an_actor_that_can_not_start_without_its_journal() {
         assert!(matches!(from_outside, Err(AskError::Activation(_))), "{from_outside:?}");
         sleep(50 * SECOND).await;
         journal.set_opens_fail_after(None);
-        assert_eq!(answers.await, [Ok(()); 80]);
+        assert_eq!(answers.await, vec![Ok(()); 80]);
     }
 }
 
@@ -195,7 +195,7 @@ async fn a_handler_waits_however_slowly_the_journal_fails() {
         let answers = join_all((0..24).map(|it| ask(&members[0], it % 8, |reply| Errand::Save(1, reply))));
         sleep(outage).await;
         journal.set_opens_fail_after(None);
-        assert_eq!(answers.await, [Ok(()); 24], "{failing_after:?}");
+        assert_eq!(answers.await, vec![Ok(()); 24], "{failing_after:?}");
     }
 }
 
@@ -222,7 +222,7 @@ async fn members_that_leave_together_finish_the_handlers_that_send() {
         sleep(SECOND / 10).await;
         let left = join_all(members.iter().map(Cluster::leave)).await;
         assert!(left.iter().all(Result::is_ok), "{left:?}");
-        assert_eq!(answers.await, [Ok(()); 80]);
+        assert_eq!(answers.await, vec![Ok(()); 80]);
     }
 }
 
@@ -241,7 +241,7 @@ async fn a_member_that_works_off_one_kind_may_become_the_last_host_of_another() 
         let answers = join_all((0..160).map(|it| ask(&members[0], it % 16, |reply| Errand::Relay(2, reply))));
         let left = join_all(members.iter().map(Cluster::leave)).await;
         assert!(left.iter().all(Result::is_ok), "{left:?}");
-        assert_eq!(answers.await, [Ok(()); 160]);
+        assert_eq!(answers.await, vec![Ok(()); 160]);
     }
 }
 

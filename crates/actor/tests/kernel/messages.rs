@@ -157,13 +157,7 @@ fn a_boxed_error_becomes_a_failure_and_keeps_its_type() {
 }
 
 #[test]
-fn the_text_of_an_error_lasts() {
-    let error = |text: &str| quorate_actor::AskError::Activation(quorate_actor::Detail::new(text));
-    let texts = ["the database is away".to_owned(), "é".repeat(400)];
-    let errors = texts.each_ref().map(|text| error(text));
-    (0..10_000).for_each(|number| _ = error(&format!("{number:200}")));
-    for (text, kept) in texts.iter().zip(errors) {
-        assert!(kept.to_string().ends_with(text), "{kept}");
-        assert_eq!(kept, error(text));
-    }
+fn a_long_text_in_an_error_is_cut_between_characters() {
+    let detail = quorate_actor::Detail::new(format!("a{}", "é".repeat(600)));
+    assert_eq!(detail.as_str(), format!("a{}", "é".repeat(511)));
 }

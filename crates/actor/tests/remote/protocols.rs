@@ -94,8 +94,8 @@ fn a_message_that_can_not_be_decoded_harms_only_itself() {
     with_two_nodes(async |_, a, b| {
         let (echo, undecodable) = (a.address("b:1", "echo"), AskError::from(SendError::Undecodable));
         let before = ping(&echo_on(&a, "b:1"));
-        assert_eq!(echo.ask(OtherNote::Unknown).await, Err(undecodable));
-        assert_eq!(echo.ask(|reply| OtherNote::Long("x".into(), reply)).await, Err(undecodable));
+        assert_eq!(echo.ask(OtherNote::Unknown).await, Err(undecodable.clone()));
+        assert_eq!(echo.ask(|reply| OtherNote::Long("x".into(), reply)).await, Err(undecodable.clone()));
         assert_eq!(echo.ask(|reply| OtherNote::Echo("x".into(), reply)).await, Err(AskError::Unanswered));
         let _unregistered = Probe::<OtherNote>::named(b.system(), "probe");
         assert_eq!(a.address("b:1", "probe").ask(OtherNote::Unknown).await, Err(undecodable));

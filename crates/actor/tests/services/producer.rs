@@ -38,7 +38,7 @@ async fn messages_go_out_in_order_in_batches_of_the_given_size() {
     let producer = member.topic("news").producer(Batching { batch_len_max: 10, ..Batching::default() });
     let receipts = queue(&producer, 0..95);
     producer.close().await.unwrap();
-    assert_eq!(errors(receipts).await, [None; 95]);
+    assert_eq!(errors(receipts).await, vec![None; 95]);
     assert_eq!(probe.expect_many(95).await, news(0..95));
     assert_eq!(handled(&member) - before, 10);
 }
@@ -78,7 +78,7 @@ async fn by_default_a_failure_stops_the_producer_and_fails_all_that_is_queued() 
     let member = Member::start(&Test::new(), |member| member).await;
     let producer = member.topic("news").producer(Batching { batch_len_max: 2, ..Batching::default() });
     let stopped = Some(ProduceError::Stopped);
-    assert_eq!(errors(queue(&producer, 0..4)).await, [Some(NO_ROUTE), Some(NO_ROUTE), stopped, stopped]);
+    assert_eq!(errors(queue(&producer, 0..4)).await, [Some(NO_ROUTE), Some(NO_ROUTE), stopped.clone(), stopped]);
     assert_eq!(producer.send(News(4)).await.unwrap_err(), ProduceError::NotQueued(SendError::Stopped));
     assert_eq!(producer.close().await, Err(NO_ROUTE));
     // The batch itself is one more.
@@ -130,7 +130,7 @@ async fn dropping_a_producer_that_retries_for_ever_fails_and_counts_its_messages
     let receipts = queue(&producer, 0..5);
     until(|| member.dead_letters(SendError::NoRoute) > 1).await;
     drop(producer);
-    assert_eq!(errors(receipts).await, [Some(ProduceError::Stopped); 5]);
+    assert_eq!(errors(receipts).await, vec![Some(ProduceError::Stopped); 5]);
     assert_eq!(member.dead_letters(SendError::Stopped), 5);
 }
 
@@ -172,5 +172,5 @@ async fn large_messages_make_short_batches_and_one_that_is_too_large_fails_alone
     let producer = member.topic("essays").producer(Batching::default());
     let send = |bytes| producer.try_send(Essay("a".repeat(bytes)));
     assert_eq!(send(PRODUCED_BYTES_MAX + 1).unwrap_err(), ProduceError::NotQueued(SendError::TooLarge));
-    assert_eq!(errors((0..10).map(|_| send(PRODUCED_BYTES_MAX / 2).unwrap()).collect()).await, [None; 10]);
+    assert_eq!(errors((0..10).map(|_| send(PRODUCED_BYTES_MAX / 2).unwrap()).collect()).await, vec![None; 10]);
 }

@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 
 use bytes::Bytes;
-use quorate_actor::encoding::{self, Settings, encode};
+use quorate_actor::encoding::{Settings, encode};
 use quorate_actor::persistence::Stored;
 use quorate_actor::remote::{Codec, CodecError, Format, Payload, Protocol};
 use serde::de::DeserializeOwned;
@@ -171,21 +171,13 @@ fn a_type_may_drop_items_on_purpose_but_that_hides_no_wrong_guess() {
 }
 
 #[test]
-#[expect(deprecated, reason = "it tests the switch of earlier releases")]
 fn during_an_upgrade_only_plain_forms_are_written() {
-    // The switch is for a whole process, so the test runs itself in one of its own.
-    if std::env::var_os("PLAIN_ONLY").is_none() {
-        let mut test = std::process::Command::new(std::env::current_exe().unwrap());
-        let output = test.arg("during_an_upgrade_only_plain_forms").env("PLAIN_ONLY", "1").output().unwrap();
-        assert!(String::from_utf8_lossy(&output.stdout).contains("1 passed"), "{output:?}");
-        return;
-    }
     let extended = Some(()).to_bytes().unwrap();
-    encoding::set_plain_only(true);
-    assert_eq!(sent_plainly(&Some(())), None);
-    assert!(f64::NAN.to_bytes().is_err());
-    assert_eq!(Stored::from_bytes(&extended).ok(), Some(Some(())));
-    encoding::set_plain_only(false);
+    Settings::new().plain_only(true).in_scope(|| {
+        assert_eq!(sent_plainly(&Some(())), None);
+        assert!(f64::NAN.to_bytes().is_err());
+        assert_eq!(Stored::from_bytes(&extended).ok(), Some(Some(())));
+    });
     assert_eq!(Some(()).to_bytes().unwrap(), extended);
 }
 
@@ -290,7 +282,6 @@ fn a_change_on_purpose_hides_no_loss_by_the_format() {
 }
 
 #[test]
-#[expect(deprecated, reason = "it also tests the function of earlier releases")]
 fn a_type_may_be_allowed_to_change() {
     data! {
         #[serde(untagged)]
@@ -298,12 +289,12 @@ fn a_type_may_be_allowed_to_change() {
     }
     let send = |size| encode(&(Box::new(Count::Large(1)), Loose::Large(size)));
     assert!(send(256).unwrap_err().to_string().contains("::Count` would"));
-    Settings::new().allow_changes::<Count>().in_scope(|| send(256)).unwrap();
+    Settings::new().allow_changes::<Count>().in_scope(|| {
+        send(256).unwrap();
+        encode(&Count::Same(1)).unwrap();
+        assert!(send(1).unwrap_err().to_string().contains("::Loose` would"));
+    });
     send(256).unwrap_err();
-    encoding::allow_changes::<Count>();
-    send(256).unwrap();
-    encode(&Count::Same(1)).unwrap();
-    assert!(send(1).unwrap_err().to_string().contains("::Loose` would"));
 }
 
 #[test]

@@ -166,8 +166,7 @@ async fn in_gossip() {
         until(|| to.get(&sender, "key").as_ref() == Some(&value)).await;
     }
     let limits = [Some(None), Some(Some(f64::INFINITY))];
-    #[expect(deprecated, reason = "programs still call it")]
-    from.set("limits", &limits[..]).unwrap();
+    from.insert("limits", &limits).unwrap();
     until(|| to.get(&sender, "limits") == Some(limits)).await;
 }
 

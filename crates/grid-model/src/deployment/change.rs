@@ -34,9 +34,8 @@ impl Overview {
         &self,
         current: Option<&Schema>,
         running: &BTreeMap<BuildId, Schema>,
-        (new, descriptor): (&Schema, impl Into<Descriptor>),
+        (new, descriptor): (&Schema, &Descriptor),
     ) -> Result<Plan, String> {
-        let descriptor = &descriptor.into();
         if let Some(build) = self.build().filter(|it| current.is_none() && *it != BuildId::of(new)) {
             return Err(format!("can't compare with the running build {build}: its schema is not stored"));
         }

@@ -1,9 +1,8 @@
 //! Whether a system can be deployed, and whether a descriptor fits it.
 
 use super::builds::BuildId;
-use super::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Spread, find_place};
+use super::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Spread, find_place, is_setting};
 use super::layout::Layout;
-use super::legacy::is_setting;
 use crate::schema::{KeyGroup, ROOT, Role};
 
 /// How many subsystems are suggested for a path that is none.

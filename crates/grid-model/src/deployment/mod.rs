@@ -7,7 +7,6 @@
 //! In a Quorate cluster, the descriptor and each host's [`Status`] are under the [`Keys`] of the deployment, and add up
 //! to an [`Overview`].
 
-mod adapters;
 mod builds;
 mod change;
 pub(crate) mod descriptor;
@@ -15,7 +14,6 @@ mod discards;
 mod fit;
 mod keys;
 mod layout;
-mod legacy;
 mod overview;
 mod plan;
 mod policy;
@@ -32,8 +30,6 @@ pub use self::change::stored_schema;
 pub use self::descriptor::instance_name;
 pub use self::descriptor::{INSTANCES_MAX, OnDeath, Place, Spread, subsystem_of};
 pub use self::keys::Keys;
-#[allow(deprecated, reason = "programs use it")]
-pub use self::legacy::Descriptor;
 pub use self::overview::Overview;
 pub use self::plan::{Plan, PlanError, Rollout, StateChange, SubsystemChange};
 pub use self::policy::{OnDivergence, OnPoison};

@@ -30,10 +30,6 @@ pub struct Overview {
     pub index: u64,
     /// What that key has, or why it is no descriptor.
     pub stored: Option<Result<Descriptor, String>>,
-    /// A copy of `stored`.
-    #[deprecated(note = "use `stored`")]
-    #[allow(deprecated, reason = "programs read it")]
-    pub written: Option<Result<super::legacy::Descriptor, String>>,
     /// Those that are alive, by name.
     pub hosts: Vec<Status>,
     /// For each status that can't be read, why not.
@@ -75,9 +71,7 @@ impl Overview {
         };
         let (index, text) = descriptor.unzip();
         let stored = text.map(parse);
-        let written = stored.clone().map(|stored| stored.map(Into::into));
-        #[allow(deprecated, reason = "programs read `written`")]
-        Self { index: index.unwrap_or(0), stored, written, hosts, unreadable, troubles, gauges, steady_since_ms }
+        Self { index: index.unwrap_or(0), stored, hosts, unreadable, troubles, gauges, steady_since_ms }
     }
 
     /// Whether the store has neither a descriptor nor a status.

@@ -69,15 +69,14 @@ impl Descriptor {
             others,
             ["version", "snapshot_every", "spares", "builds", "on_poison", "on_divergence", "discard", "place"],
         )?;
-        // Hosts of the first release write later settings among the spares.
-        #[allow(deprecated, reason = "it takes those apart")]
-        let mut descriptor = Self::from(super::legacy::Descriptor {
+        let mut descriptor = Self {
             version: read_version(version.ok_or_else(|| error_at(1, "`version` is missing"))?)?,
             snapshot_every_ms: every.map(read_milliseconds).transpose()?,
             spares: spares.map(|it| read_list(it, "spares", read_host)).transpose()?.unwrap_or_default(),
             builds: builds.map(|it| read_list(it, "builds", read_build)).transpose()?.unwrap_or_default(),
             places: read_places(&blocks)?,
-        });
+            ..Self::empty()
+        };
         if let Some(node) = on_poison {
             let rule = "`on_poison` must be \"stop\" or \"set_aside\"";
             descriptor = descriptor.on_poison(read_word(node, &ON_POISON, rule)?);

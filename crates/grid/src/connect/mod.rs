@@ -31,7 +31,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 pub use self::pipeline::Pipeline;
-use crate::flow::Failed;
+use crate::flow::FlowError;
 pub use crate::picture::Lag;
 use crate::{Value, lock};
 
@@ -134,7 +134,7 @@ pub enum ConnectError {
     Unhandled(crate::Error),
     /// The system or the feeder has failed.
     #[error(transparent)]
-    Flow(#[from] Failed),
+    Flow(#[from] FlowError),
 }
 
 impl ConnectError {

@@ -5,13 +5,12 @@ use std::fmt;
 #[cfg(feature = "hosts")]
 use crate::deployment::Trouble;
 
-/// Why a call on a flow or a feeder has failed. Their ends return it after `with_error`:
+/// Why a call on a flow or a feeder has failed.
 ///
 /// ```
 /// use quorate_grid::flow::{ErrorKind, FlowError, Outlet};
 ///
-/// async fn print_all(outlet: Outlet) -> Result<(), FlowError> {
-///     let mut outlet = outlet.with_error::<FlowError>();
+/// async fn print_all(mut outlet: Outlet) -> Result<(), FlowError> {
 ///     loop {
 ///         match outlet.recv().await {
 ///             Ok(Some(outputs)) => println!("{outputs:?}"),
@@ -82,40 +81,3 @@ impl fmt::Display for FlowError {
 }
 
 impl std::error::Error for FlowError {}
-
-/// The texts of a [`FlowError`], without its kind. The ends of a flow return this unless you ask for a different type.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failed {
-    /// The system whose actor has failed, or the output whose async link has.
-    pub path: String,
-    /// What went wrong.
-    pub message: String,
-}
-
-impl Failed {
-    /// Whether the flow is only [stuck](super#stalls), and continues once the cause is fixed.
-    #[deprecated(note = "it guesses from the message; use `with_error::<FlowError>()`, and match on the `kind`")]
-    pub fn is_stuck(&self) -> bool {
-        self.guess_kind() == ErrorKind::Stuck
-    }
-
-    /// Programs construct and destructure this type, so it can't gain a field.
-    fn guess_kind(&self) -> ErrorKind {
-        let is_trouble = self.message.starts_with(&format!("subsystem {} is stuck: ", self.path));
-        if is_trouble { ErrorKind::Stuck } else { ErrorKind::Failed }
-    }
-}
-
-impl From<FlowError> for Failed {
-    fn from(FlowError { path, message, .. }: FlowError) -> Self {
-        Self { path, message }
-    }
-}
-
-impl fmt::Display for Failed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        FlowError::new(self.guess_kind(), &self.path, &self.message).fmt(f)
-    }
-}
-
-impl std::error::Error for Failed {}

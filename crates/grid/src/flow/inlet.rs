@@ -1,7 +1,6 @@
 //! Where signals enter a running system, and the sources that feed it.
 
 use std::fmt;
-use std::marker::PhantomData;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
@@ -11,7 +10,7 @@ use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
-use super::error::{Failed, FlowError};
+use super::error::FlowError;
 use super::sampler::Sampler;
 use super::shared::Shared;
 use super::weights::BATCH_BYTES;
@@ -29,25 +28,18 @@ use crate::value::Value;
 ///
 /// # Panics
 /// Each method panics if its port is not an input of this system.
-pub struct Inlet<E = Failed>(pub(super) Arc<Shared>, PhantomData<fn() -> E>);
+pub struct Inlet(pub(super) Arc<Shared>);
 
-impl<E> Inlet<E> {
+impl Inlet {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
         shared.change(|queues| queues.inlets += 1);
-        Self(shared, PhantomData)
+        Self(shared)
     }
 
-    /// Changes the inlet's error type, for example to [`FlowError`].
-    pub fn with_error<F: From<FlowError>>(self) -> Inlet<F> {
-        Inlet::new(self.0.clone())
-    }
-}
-
-impl<E: From<FlowError>> Inlet<E> {
     /// Sends one signal. It waits while the system is full, and not for the signal to be run.
     ///
     /// If it is cancelled, the signal has not been sent.
-    pub async fn send<T: Value>(&self, input: Port<T>, value: T) -> Result<(), E> {
+    pub async fn send<T: Value>(&self, input: Port<T>, value: T) -> Result<(), FlowError> {
         self.send_all(Signals::of(input, [value])).await
     }
 
@@ -55,7 +47,7 @@ impl<E: From<FlowError>> Inlet<E> {
     ///
     /// A long list goes in parts, and signals of other senders can come between them. If it is cancelled, the first
     /// parts may have been sent.
-    pub async fn send_all(&self, signals: Signals) -> Result<(), E> {
+    pub async fn send_all(&self, signals: Signals) -> Result<(), FlowError> {
         assert!(self.0.system.takes(&signals), "{FOREIGN_PORT}");
         for part in signals.into_parts(self.0.batch_max) {
             match self.0.scale.weigh(&part) {
@@ -87,13 +79,13 @@ impl<E: From<FlowError>> Inlet<E> {
     }
 
     /// Sends each value of a stream, until that ends. Values that are ready together are sent together.
-    pub async fn send_stream<T: Value>(&self, input: Port<T>, values: impl Stream<Item = T>) -> Result<(), E> {
+    pub async fn send_stream<T: Value>(&self, input: Port<T>, values: impl Stream<Item = T>) -> Result<(), FlowError> {
         let mut values = pin!(values.fuse());
         let mut sampler = Sampler::default();
         loop {
             let mut next = tokio::select! {
                 biased;
-                failed = self.0.failure() => return Err(failed.into()),
+                failed = self.0.failure() => return Err(failed),
                 next = values.next() => next,
             };
             let mut batch = Vec::new();
@@ -115,7 +107,7 @@ impl<E: From<FlowError>> Inlet<E> {
     }
 
     /// Sends each value that a channel receives, until all its senders are dropped.
-    pub async fn send_from<T: Value>(&self, input: Port<T>, mut channel: mpsc::Receiver<T>) -> Result<(), E> {
+    pub async fn send_from<T: Value>(&self, input: Port<T>, mut channel: mpsc::Receiver<T>) -> Result<(), FlowError> {
         self.send_stream(input, stream::poll_fn(|task| channel.poll_recv(task))).await
     }
 
@@ -131,7 +123,7 @@ impl<E: From<FlowError>> Inlet<E> {
         input: Port<T>,
         period: Duration,
         values: impl IntoIterator<Item = T>,
-    ) -> Result<(), E> {
+    ) -> Result<(), FlowError> {
         let mut timer = interval_at(Instant::now() + period, period);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut values = values.into_iter();
@@ -147,25 +139,25 @@ impl<E: From<FlowError>> Inlet<E> {
     ///
     /// It does not wait for what is sent later. If the outputs are more than a window, they must be read
     /// meanwhile.
-    pub async fn quiescent(&self) -> Result<(), E> {
+    pub async fn quiescent(&self) -> Result<(), FlowError> {
         let epoch = self.0.change(|queues| queues.close_epoch());
-        Ok(self.0.unless_stuck(|queues| queues.has_finished(epoch).then_some(())).await?)
+        self.0.unless_stuck(|queues| queues.has_finished(epoch).then_some(())).await
     }
 }
 
-impl<E> Clone for Inlet<E> {
+impl Clone for Inlet {
     fn clone(&self) -> Self {
         Self::new(self.0.clone())
     }
 }
 
-impl<E> Drop for Inlet<E> {
+impl Drop for Inlet {
     fn drop(&mut self) {
         self.0.change(|queues| queues.inlets -= 1);
     }
 }
 
-impl<E> fmt::Debug for Inlet<E> {
+impl fmt::Debug for Inlet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Inlet").field(&self.0.system).finish()
     }

@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 
-use super::error::{ErrorKind, Failed, FlowError};
+use super::error::{ErrorKind, FlowError};
 use super::inlet::Inlet;
 use super::outlet::{Outlet, Output, Reader};
 use super::queues::Taker;
@@ -52,14 +52,14 @@ type Call<T, U> = Box<dyn FnMut(T) -> BoxFuture<'static, Result<U, String>> + Se
 
 /// An [async link](Outlet::link) that does not lead anywhere yet.
 #[must_use = "it does nothing without `back_to` or `onwards`"]
-pub struct AsyncLink<'a, T, U, E = Failed> {
-    outlet: &'a mut Outlet<E>,
+pub struct AsyncLink<'a, T, U> {
+    outlet: &'a mut Outlet,
     output: Port<T>,
     options: LinkOptions,
     call: Call<T, U>,
 }
 
-impl<E: From<FlowError>> Outlet<E> {
+impl Outlet {
     /// Takes one output away from the outlet, and calls an async function with each of its values.
     ///
     /// Each value has one result. An error of the function, or a time-out, becomes a [`CallError`].
@@ -96,7 +96,7 @@ impl<E: From<FlowError>> Outlet<E> {
         output: Port<T>,
         options: LinkOptions,
         mut call: impl FnMut(T) -> F + Send + 'static,
-    ) -> AsyncLink<'_, T, U, E>
+    ) -> AsyncLink<'_, T, U>
     where
         F: Future<Output = Result<U, Problem>> + Send + 'static,
     {
@@ -106,7 +106,7 @@ impl<E: From<FlowError>> Outlet<E> {
     }
 }
 
-impl<T: Value, U: Value, E: From<FlowError>> AsyncLink<'_, T, U, E> {
+impl<T: Value, U: Value> AsyncLink<'_, T, U> {
     /// Sends the results to an input. They come before waiting signals from inlets, so a full system can't block them.
     /// Where they fall among those signals depends on timing.
     ///
@@ -114,7 +114,7 @@ impl<T: Value, U: Value, E: From<FlowError>> AsyncLink<'_, T, U, E> {
     ///
     /// # Panics
     /// If the inlet or a port is not of this flow, or the output has been taken before.
-    pub fn back_to(self, inlet: &Inlet<E>, input: Port<Result<U, CallError<T>>>) {
+    pub fn back_to(self, inlet: &Inlet, input: Port<Result<U, CallError<T>>>) {
         assert!(Arc::ptr_eq(&inlet.0, &self.outlet.0.shared), "the inlet is one of a different flow");
         assert!(inlet.0.system.takes(&Signals::of(input, [])), "{FOREIGN_PORT}");
         self.start(None, input);
@@ -124,7 +124,7 @@ impl<T: Value, U: Value, E: From<FlowError>> AsyncLink<'_, T, U, E> {
     ///
     /// # Panics
     /// If the port is not an output of this system, or has been taken before.
-    pub fn onwards(self) -> Output<Result<U, CallError<T>>, E> {
+    pub fn onwards(self) -> Output<Result<U, CallError<T>>> {
         let shared = self.outlet.0.shared.clone();
         let reader = Reader { lane: shared.change(|queues| queues.add_lane(Taker::Reader, None)), shared };
         // The lane has nothing else, so any port will do.
@@ -214,7 +214,7 @@ impl Drop for Task {
     }
 }
 
-impl<T, U, E> fmt::Debug for AsyncLink<'_, T, U, E> {
+impl<T, U> fmt::Debug for AsyncLink<'_, T, U> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("AsyncLink").field(&self.output).field(&self.options).finish()
     }

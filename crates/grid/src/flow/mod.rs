@@ -45,7 +45,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
-pub use self::error::{ErrorKind, Failed, FlowError};
+pub use self::error::{ErrorKind, FlowError};
 pub use self::inlet::Inlet;
 pub use self::link::{AsyncLink, CallError, LinkOptions};
 pub use self::outlet::{Outlet, Output};

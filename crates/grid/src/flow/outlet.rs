@@ -1,7 +1,6 @@
 //! Where signals leave a running system.
 
 use std::fmt;
-use std::marker::PhantomData;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -10,7 +9,7 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
 use tokio::sync::mpsc;
 
-use super::error::{ErrorKind, Failed, FlowError};
+use super::error::{ErrorKind, FlowError};
 use super::queues::{OUTLET, Queue, Taker};
 use super::shared::Shared;
 use crate::signals::{Port, Signals};
@@ -20,7 +19,7 @@ use crate::value::Value;
 ///
 /// While it is not read, the system fills up and its senders wait. If it is dropped, the system goes on, and what would
 /// have come out here is dropped too, even [errors](Signals::errors).
-pub struct Outlet<E = Failed>(pub(super) Reader, PhantomData<fn() -> E>);
+pub struct Outlet(pub(super) Reader);
 
 /// Reads one lane.
 pub(super) struct Reader {
@@ -53,14 +52,9 @@ impl Drop for Reader {
     }
 }
 
-impl<E: From<FlowError>> Outlet<E> {
+impl Outlet {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
-        Self(Reader { shared, lane: OUTLET }, PhantomData)
-    }
-
-    /// Changes the error type of the outlet and its streams, for example to [`FlowError`].
-    pub fn with_error<F: From<FlowError>>(self) -> Outlet<F> {
-        Outlet(self.0, PhantomData)
+        Self(Reader { shared, lane: OUTLET })
     }
 
     /// The next outputs; at least one. How they are divided into lists depends on timing. If it is cancelled, none is
@@ -70,8 +64,8 @@ impl<E: From<FlowError>> Outlet<E> {
     ///
     /// # Errors
     /// The flow has failed, or is [stuck](super#stalls). The outputs that had arrived before that come first.
-    pub async fn recv(&mut self) -> Result<Option<Signals>, E> {
-        Ok(self.0.recv().await?)
+    pub async fn recv(&mut self) -> Result<Option<Signals>, FlowError> {
+        self.0.recv().await
     }
 
     /// Whether the flow is [stuck](super#stalls) now, and has not failed.
@@ -88,7 +82,7 @@ impl<E: From<FlowError>> Outlet<E> {
     ///
     /// # Errors
     /// The flow has failed or is stuck. That drops the outputs; to wait for a fix, use [`recv`](Self::recv).
-    pub async fn collect(self) -> Result<Signals, E> {
+    pub async fn collect(self) -> Result<Signals, FlowError> {
         let mut all = Signals::new();
         while let Some(outputs) = self.0.recv().await? {
             all.append(outputs);
@@ -122,7 +116,7 @@ impl<E: From<FlowError>> Outlet<E> {
     ///
     /// # Panics
     /// If the port is not an output of this system, or has been taken before.
-    pub fn stream<T: Value>(&mut self, output: Port<T>) -> Output<T, E> {
+    pub fn stream<T: Value>(&mut self, output: Port<T>) -> Output<T> {
         let shared = self.0.shared.clone();
         Output::new(Reader { lane: shared.tap(output, Taker::Reader), shared }, output)
     }
@@ -133,9 +127,9 @@ impl<E: From<FlowError>> Outlet<E> {
 ///
 /// Like the outlet, it holds the system up while it is not read, and no longer once it is dropped.
 #[must_use = "if it is dropped, so are its values"]
-pub struct Output<T, E = Failed>(BoxStream<'static, Result<T, FlowError>>, PhantomData<fn() -> E>);
+pub struct Output<T>(BoxStream<'static, Result<T, FlowError>>);
 
-impl<T: Value, E: From<FlowError>> Output<T, E> {
+impl<T: Value> Output<T> {
     pub(super) fn new(reader: Reader, port: Port<T>) -> Self {
         let batches = stream::unfold(Some(reader), move |reader| async move {
             let next = reader.as_ref()?.recv().await.transpose()?;
@@ -143,7 +137,7 @@ impl<T: Value, E: From<FlowError>> Output<T, E> {
             let reader = reader.filter(|it| !next.as_ref().is_err_and(|error| is_last(it, error)));
             Some((next.map(|mut signals| stream::iter(signals.take(port)).map(Ok)), reader))
         });
-        Self(batches.try_flatten().fuse().boxed(), PhantomData)
+        Self(batches.try_flatten().fuse().boxed())
     }
 
     /// Passes each value to a channel, until the flow ends or a value finds the channel closed. It waits
@@ -151,7 +145,7 @@ impl<T: Value, E: From<FlowError>> Output<T, E> {
     ///
     /// # Errors
     /// The flow has failed.
-    pub async fn send_to(mut self, channel: mpsc::Sender<T>) -> Result<(), E> {
+    pub async fn send_to(mut self, channel: mpsc::Sender<T>) -> Result<(), FlowError> {
         while let Some(value) = self.0.next().await {
             let is_stall = value.as_ref().is_err_and(|error| error.kind == ErrorKind::Stuck);
             if !is_stall && channel.send(value?).await.is_err() {
@@ -162,21 +156,21 @@ impl<T: Value, E: From<FlowError>> Output<T, E> {
     }
 }
 
-impl<T, E: From<FlowError>> Stream for Output<T, E> {
-    type Item = Result<T, E>;
+impl<T> Stream for Output<T> {
+    type Item = Result<T, FlowError>;
 
     fn poll_next(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.0.poll_next_unpin(task).map_err(E::from)
+        self.0.poll_next_unpin(task)
     }
 }
 
-impl<E> fmt::Debug for Outlet<E> {
+impl fmt::Debug for Outlet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Outlet").field(&self.0.shared.system).finish()
     }
 }
 
-impl<T, E> fmt::Debug for Output<T, E> {
+impl<T> fmt::Debug for Output<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Output<{}>", std::any::type_name::<T>())
     }

@@ -20,7 +20,7 @@ use super::post::{FRAMES, Guidance, HOST, Post};
 use super::{gateway, readings};
 use crate::Descriptor;
 use crate::deployment::{OnPoison, Plan, Trouble, check, check_marks};
-use crate::flow::{Failed, FlowError, Inlet, Outlet};
+use crate::flow::{FlowError, Inlet, Outlet};
 use crate::lock;
 use crate::picture::{Counters, Gauges};
 use crate::system::StaticSystem;
@@ -145,8 +145,7 @@ impl Host {
     ///
     /// # Errors
     /// If it does not fit the system, or this host has a different one whose version is at least as high.
-    pub async fn apply(&self, descriptor: impl Into<Descriptor>) -> Result<(), HostError> {
-        let descriptor = descriptor.into();
+    pub async fn apply(&self, descriptor: Descriptor) -> Result<(), HostError> {
         self.check(&descriptor)?;
         drop(self.commands.send(Command::Apply(descriptor.clone())).await);
         self.until(|me| me.descriptor.as_ref().is_some_and(|it| it.version >= descriptor.version)).await;
@@ -160,8 +159,7 @@ impl Host {
     ///
     /// # Errors
     /// If `apply` would refuse it now.
-    pub fn plan(&self, descriptor: impl Into<Descriptor>) -> Result<Plan, HostError> {
-        let descriptor = &descriptor.into();
+    pub fn plan(&self, descriptor: &Descriptor) -> Result<Plan, HostError> {
         self.check(descriptor)?;
         let schema = self.post.layout.schema();
         let current = self.current_descriptor();
@@ -218,13 +216,6 @@ impl Host {
         self.registration.borrow().descriptor.clone()
     }
 
-    /// An adapter for [`current_descriptor`](Self::current_descriptor).
-    #[deprecated(note = "use `current_descriptor`")]
-    #[allow(deprecated, reason = "it returns the first type")]
-    pub fn descriptor(&self) -> Option<crate::deployment::Descriptor> {
-        self.current_descriptor().map(Into::into)
-    }
-
     /// Its routers: for each instance of a subsystem that has been started, the node on which it last was.
     pub fn routers(&self) -> BTreeMap<String, String> {
         let routers = self.registration.borrow().routers.clone().into_iter();
@@ -260,7 +251,7 @@ impl Host {
     /// Opening a name again fails its last holder. Once a deployment has had a feeder, it can't be [opened](Self::open).
     ///
     /// ```no_run
-    /// # use quorate_grid::{Port, Signals, flow::Failed, hosts::Host};
+    /// # use quorate_grid::{Port, Signals, flow::FlowError, hosts::Host};
     /// # async fn feed(host: Host, orders: Vec<u64>, input: Port<u64>) -> Result<(), Box<dyn std::error::Error>> {
     /// let (mut feeder, mut deliveries) = host.feeder("orders").await?;
     /// let mut done: usize = str::from_utf8(feeder.position().unwrap_or(b"0"))?.parse()?;
@@ -269,7 +260,7 @@ impl Host {
     ///         done += batch.len();
     ///         feeder.send(Signals::of(input, batch.to_vec()), done.to_string()).await?;
     ///     }
-    ///     Ok::<_, Failed>(())
+    ///     Ok::<_, FlowError>(())
     /// };
     /// let receive = async {
     ///     while let Some(delivery) = deliveries.recv().await? {
@@ -288,13 +279,8 @@ impl Host {
     /// # Errors
     /// If the name does not have 1 to 256 bytes. Like all methods of a feeder, it also fails if the descriptor has no
     /// snapshots, this host has stopped, or it has to wait while a subsystem is [stuck](Self::troubles).
-    pub async fn feeder(&self, name: &str) -> Result<(Feeder, Deliveries), Failed> {
-        self.feeder_with_error(name).await
-    }
-
-    /// Like [`feeder`](Self::feeder), with a different type of errors, such as [`FlowError`].
-    pub async fn feeder_with_error<E: From<FlowError>>(&self, name: &str) -> Result<(Feeder<E>, Deliveries<E>), E> {
-        Ok(Feeder::open(&self.post, &self.membership, name).await?)
+    pub async fn feeder(&self, name: &str) -> Result<(Feeder, Deliveries), FlowError> {
+        Feeder::open(&self.post, &self.membership, name).await
     }
 
     /// Moves its subsystems to other hosts of the descriptor, whatever their [`OnDeath`](super::OnDeath), and leaves.

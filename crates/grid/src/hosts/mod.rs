@@ -128,6 +128,4 @@ pub use self::restore::Outcome;
 #[cfg(feature = "sabotage")]
 #[doc(hidden)]
 pub use self::sabotage::Sabotage;
-#[allow(deprecated, reason = "programs use it")]
-pub use crate::deployment::Descriptor;
 pub use crate::deployment::{BuildId, OnDeath, OnDivergence, OnPoison, Plan, Spread, Trouble, TroubleKind};

@@ -8,7 +8,7 @@ use fastrand::Rng;
 use futures_util::FutureExt as _;
 use quorate_actor::System;
 use quorate_grid::actors::{Actors, Monitor, StartError};
-use quorate_grid::flow::Failed;
+use quorate_grid::flow::FlowError;
 use quorate_grid::picture::{Counters, Picture};
 use quorate_grid::{Builder, Contact, Port, Runner, Signals, StaticSystem};
 use tokio::time::{advance, timeout};
@@ -19,7 +19,7 @@ use crate::regressions::square;
 pub(crate) const FOR_EVER: Duration = Duration::from_secs(1_000_000);
 
 /// Sends the lists, and reads to the end.
-async fn run(actors: Actors, lists: Vec<Signals>) -> Result<(Signals, Monitor), Failed> {
+async fn run(actors: Actors, lists: Vec<Signals>) -> Result<(Signals, Monitor), FlowError> {
     let (inlet, outlet, monitor) = actors.start(&System::new()).unwrap();
     let send = async move {
         for signals in lists {

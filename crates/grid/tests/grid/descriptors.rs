@@ -93,12 +93,7 @@ fn any_descriptor_is_read_as_it_was_written() {
 fn hosts_of_earlier_releases_pass_all_settings_on() {
     let descriptor = Descriptor::new(1, "a", OnDeath::Wait).spare("b").on_poison(OnPoison::SetAside).discard("/old");
     assert!(descriptor.spares.iter().eq(["b"]));
-    let mut sent = serde_json::to_value(&descriptor).unwrap();
+    let sent = serde_json::to_value(&descriptor).unwrap();
     assert_eq!(sent["spares"], json!(["$on_poison=set_aside", "$on_restore_discard=/old", "b"]));
     assert_eq!(quorate_json::from_str::<Descriptor>(&sent.to_string()).unwrap(), descriptor);
-
-    sent["spares"] = json!(["$on_later=yes"]);
-    let later = quorate_json::from_str::<Descriptor>(&sent.to_string()).unwrap();
-    assert!(later.spares.is_empty());
-    assert_eq!(serde_json::to_value(later).unwrap(), sent);
 }

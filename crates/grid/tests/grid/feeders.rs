@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use futures_util::FutureExt as _;
 use quorate_actor::Epoch;
 use quorate_actor::persistence::{Change, Head, Journal, JournalFuture, MemoryJournal, Opened};
-use quorate_grid::flow::{ErrorKind, FlowError};
+use quorate_grid::flow::ErrorKind;
 use quorate_grid::hosts::{Deliveries, Feeder, OnDeath, OnPoison};
 use quorate_grid::{Builder, Descriptor, Signals, StaticSystem, Value};
 
@@ -118,18 +118,15 @@ async fn a_feeder_hears_of_a_poison_signal() {
     ends.send(0_u64, "").await.unwrap();
     let failed = in_time(ends.1.recv()).await.unwrap_err();
     assert!(failed.message.ends_with("/inner/in = 0"));
-    #[expect(deprecated, reason = "programs still call it")]
-    let is_stuck = failed.is_stuck();
-    assert!(is_stuck);
-    assert_eq!(in_time(ends.1.with_error::<FlowError>().recv()).await.unwrap_err().kind, ErrorKind::Stuck);
+    assert_eq!(failed.kind, ErrorKind::Stuck);
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_error_says_what_a_feeder_can_do_next() {
     let mut machines = start(around(add)).await;
-    let open = async || machines.host("a").feeder_with_error::<FlowError>("one").await.unwrap().0;
+    let open = async || machines.host("a").feeder("one").await.unwrap().0;
     let (mut old, mut new) = (open().await, open().await);
-    let kind = async |feeder: &mut Feeder<FlowError>, position_len| {
+    let kind = async |feeder: &mut Feeder, position_len| {
         feeder.send(Signals::new(), vec![0; position_len]).await.unwrap_err().kind
     };
     assert_eq!(kind(&mut old, 0).await, ErrorKind::Replaced);

@@ -78,8 +78,7 @@ impl Machines {
     }
 
     /// Applies it on `a`.
-    pub(crate) async fn apply(&self, descriptor: impl Into<Descriptor>) {
-        let descriptor = descriptor.into();
+    pub(crate) async fn apply(&self, descriptor: Descriptor) {
         info!(?descriptor, "the operator applies");
         self.host("a").apply(descriptor).await.unwrap();
     }

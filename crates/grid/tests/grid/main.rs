@@ -17,7 +17,6 @@ mod loggers;
 mod machines;
 mod model;
 mod moves;
-mod old_descriptors;
 mod operating;
 mod parallel;
 mod partitions;

@@ -69,7 +69,7 @@ async fn a_host_plans_what_it_would_apply() {
     assert_eq!(host.plan(&first).unwrap().rollout, Rollout::First);
     host.apply(first.clone()).await.unwrap();
 
-    let plan = host.plan(Descriptor::new(2, "a", OnDeath::Wait).place("/adder", "b", OnDeath::Wait)).unwrap();
+    let plan = host.plan(&Descriptor::new(2, "a", OnDeath::Wait).place("/adder", "b", OnDeath::Wait)).unwrap();
     assert_eq!(plan.subsystems["/adder"], SubsystemChange::Moves { from: "a".into(), to: "b".into() });
     let stale = Descriptor::new(1, "b", OnDeath::Wait);
     let needs_journal = Descriptor::new(2, "a", OnDeath::Wait).snapshots(LONG);

@@ -43,7 +43,7 @@ struct Flow {
     system: StaticSystem,
     machines: Machines,
     inlet: Inlet,
-    outlet: Outlet<FlowError>,
+    outlet: Outlet,
 }
 
 impl Flow {
@@ -51,7 +51,7 @@ impl Flow {
         let machines = Machines::start(&system, 0, &["a", "b"]).await;
         machines.apply(descriptor).await;
         let (inlet, outlet) = machines.host("a").open();
-        Self { system, machines, inlet, outlet: outlet.with_error() }
+        Self { system, machines, inlet, outlet }
     }
 
     async fn send(&self, numbers: impl IntoIterator<Item = u64>) {

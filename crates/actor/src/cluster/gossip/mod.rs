@@ -35,7 +35,7 @@ use tokio::time::sleep;
 use self::state::{Acknowledgement, Delta, State};
 pub use self::state::{ENTRY_BYTES_MAX, KEYS_MAX, SetError};
 use super::membership::{Membership, MembershipError, Standing, View};
-use crate::encoding::{self, json};
+use crate::encoding::json;
 use crate::remote::housekeeping::GOSSIP;
 use crate::remote::{Packet, Protocol, Remote, Serving};
 use crate::{Delivery, Task, lock};
@@ -108,17 +108,7 @@ impl Gossip {
 
     /// Sets this member's value for a key. It keeps its values when it returns from an eviction.
     pub fn insert<T: Serialize + DeserializeOwned>(&self, key: &str, value: &T) -> Result<(), SetError> {
-        self.store(key, || json::to_text(value))
-    }
-
-    /// Like [`insert`](Self::insert), but it can't check that the value's type reads what it writes.
-    #[deprecated(note = "use `insert`, which refuses a value that would not arrive as it is")]
-    pub fn set<T: Serialize + ?Sized>(&self, key: &str, value: &T) -> Result<(), SetError> {
-        self.store(key, || json::to_text_unread(value))
-    }
-
-    fn store(&self, key: &str, write: impl FnOnce() -> Result<String, encoding::Error>) -> Result<(), SetError> {
-        let value = self.0.shared.remote.system().encoding().in_scope(write);
+        let value = self.0.shared.remote.system().encoding().in_scope(|| json::to_text(value));
         let value = value.map_err(|error| SetError::Encode(serde::ser::Error::custom(error)))?;
         self.0.shared.local().state.set(key, value)?;
         self.0.shared.changes.send_replace(());

@@ -68,7 +68,7 @@ impl Host {
             let letter = DeadLetter::new(&request.target, request.payload.type_name.to_string(), SendError::Stopped);
             self.remote.system().dead_letter(letter);
             if let Some(asker) = request.reply_to {
-                self.remote.answer(asker, Err(AskError::Activation(cause)));
+                self.remote.answer(asker, Err(AskError::Activation(cause.clone())));
             }
         }
     }

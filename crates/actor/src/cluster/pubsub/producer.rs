@@ -58,7 +58,7 @@ pub enum OnError {
 }
 
 /// Why a message of a [`Producer`] was not published. Each such message is a dead letter, unless it was cancelled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ProduceError {
     /// It was not queued: the queue is full, the producer has stopped, or the message is unfit.
@@ -196,7 +196,7 @@ async fn produce(
             let payloads = batch.iter().map(|queued| queued.payload.clone()).collect();
             let publish = topic.ask(|reply| TopicMessage::Publish { batch: payloads, reply });
             let outcome = publish.timeout(batching.timeout).await;
-            let decision = outcome.err().map(|error| (batching.on_error)(error, failures));
+            let decision = outcome.clone().err().map(|error| (batching.on_error)(error, failures));
             if let Some(OnError::Retry(pause)) = decision {
                 sleep(pause).await;
                 continue;
@@ -206,7 +206,7 @@ async fn produce(
                 // First, so that whoever hears of the failure finds the producer stopped.
                 queue.close();
             }
-            batch.drain(..).for_each(|mut queued| queued.settle(outcome));
+            batch.drain(..).for_each(|mut queued| queued.settle(outcome.clone()));
             if decision == Some(OnError::Stop) {
                 return outcome.map(drop);
             }

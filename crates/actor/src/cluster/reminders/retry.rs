@@ -29,7 +29,7 @@ pub(super) async fn ask<M: Send + 'static, T>(
         };
         let pause = backoff.fail();
         let is_hosted = cluster.0.host.home(&shard.pid().name()).is_some() && !cluster.system().is_shutting_down();
-        if !is_hosted || !is_transient(error) || Instant::now() + pause >= deadline {
+        if !is_hosted || !is_transient(&error) || Instant::now() + pause >= deadline {
             return Err(error);
         }
         if let Some(suppressed) = cluster.system().0.journal_log.admit() {
@@ -44,7 +44,7 @@ pub(super) async fn ask<M: Send + 'static, T>(
     }
 }
 
-fn is_transient(error: AskError) -> bool {
+fn is_transient(error: &AskError) -> bool {
     use SendError::{ConnectionLost, Full, NoRoute, Stopped, Unreachable};
     match error {
         AskError::Undelivered(reason) => matches!(reason, ConnectionLost | Full | NoRoute | Stopped | Unreachable),

@@ -194,7 +194,7 @@ impl ProtoActor {
         if let Some((incarnation, request)) = outgoing::ask_of(&target) {
             let answer =
                 if payload.type_name == names::DEAD_LETTER { Err(SendError::Stopped.into()) } else { Ok(payload) };
-            self.remote.answered_by_peer(Ask { incarnation, request }, answer.as_ref().map_err(|error| *error));
+            self.remote.answered_by_peer(Ask { incarnation, request }, answer.as_ref().map_err(Clone::clone));
             return None;
         }
         let reply_to = sender.map(|sender| caller.reply_to(sender));

@@ -26,12 +26,12 @@ const ACTIVATION: u64 = 13;
 
 const DEADLOCK: u64 = 14;
 
-pub(super) fn of_ask_error(error: AskError) -> (u64, Option<Detail>) {
+pub(super) fn of_ask_error(error: &AskError) -> (u64, Option<&Detail>) {
     match error {
         AskError::Cycle(detail) => (CYCLE, Some(detail)),
         AskError::Activation(detail) => (ACTIVATION, Some(detail)),
         AskError::Undelivered(SendError::Deadlock) => (DEADLOCK, None),
-        _ => (ASK_ERRORS.iter().position(|known| *known == error).unwrap_or(0) as u64, None),
+        _ => (ASK_ERRORS.iter().position(|known| known == error).unwrap_or(0) as u64, None),
     }
 }
 
@@ -40,7 +40,7 @@ pub(super) fn ask_error(code: u64, text: impl FnOnce() -> Result<String, WireErr
         CYCLE => AskError::Cycle(Detail::new(text()?)),
         ACTIVATION => AskError::Activation(Detail::new(text()?)),
         DEADLOCK => SendError::Deadlock.into(),
-        _ => usize::try_from(code).ok().and_then(|code| ASK_ERRORS.get(code)).copied().unwrap_or(AskError::Unanswered),
+        _ => usize::try_from(code).ok().and_then(|code| ASK_ERRORS.get(code)).cloned().unwrap_or(AskError::Unanswered),
     })
 }
 

@@ -54,10 +54,10 @@ impl Encoder {
             Frame::Urgent(packet) => self.put_packet(out, kind::URGENT, packet),
             Frame::Answer(ask, Ok(payload)) => self.put_answer_fields(out, *ask, payload),
             Frame::Answer(Ask { incarnation, request }, Err(error)) => {
-                let (code, detail) = reasons::of_ask_error(*error);
+                let (code, detail) = reasons::of_ask_error(error);
                 put_head(out, kind::FAILURE, [*incarnation, *request, code]);
                 if let Some(detail) = detail {
-                    put_reason(out, &detail.to_string());
+                    put_reason(out, detail.as_str());
                 }
             }
             Frame::Moved(Ask { incarnation, request }, node) => {

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::iter::once;
-use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -16,7 +15,7 @@ use super::session::Session;
 use crate::Error;
 use crate::codec::from_message_pack;
 use crate::engine::Machine;
-use crate::flow::{ErrorKind, Failed, FlowError};
+use crate::flow::{ErrorKind, FlowError};
 use crate::hosts::items::Items;
 use crate::hosts::post::Post;
 use crate::lags::LagEntry;
@@ -31,24 +30,22 @@ static OPENED: AtomicU64 = AtomicU64::new(0);
 
 /// Sends batches of signals, each with the position that its source has reached. See
 /// [`Host::feeder`](crate::hosts::Host::feeder).
-pub struct Feeder<E = Failed> {
+pub struct Feeder {
     end: End,
     /// The number of the last batch that is stored.
     batches: watch::Sender<u64>,
     position: Option<Bytes>,
     /// Whether the next batch may or may not be stored.
     is_in_doubt: bool,
-    error: PhantomData<fn() -> E>,
 }
 
 /// Receives the outputs that the signals of one [`Feeder`] have caused, in order.
-pub struct Deliveries<E = Failed> {
+pub struct Deliveries {
     end: End,
     batches: watch::Receiver<u64>,
     next: u64,
     /// No earlier holder of the name has received a later delivery.
     pub(crate) last_at_opening: u64,
-    error: PhantomData<fn() -> E>,
 }
 
 /// Some outputs. Until they are [acknowledged](Deliveries::acknowledge), the next feeder of that name gets them again,
@@ -69,12 +66,12 @@ struct End {
     items: Items,
 }
 
-impl<E: From<FlowError>> Feeder<E> {
+impl Feeder {
     pub(in crate::hosts) async fn open(
         post: &Arc<Post>,
         membership: &Membership,
         name: &str,
-    ) -> Result<(Self, Deliveries<E>), FlowError> {
+    ) -> Result<(Self, Deliveries), FlowError> {
         let holder = Holder { term: 1, id: format!("{}/{}", membership.me().id, OPENED.fetch_add(1, Relaxed)) };
         let mut session = Session { post: post.clone(), name: name.to_owned(), holder };
         if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
@@ -89,20 +86,9 @@ impl<E: From<FlowError>> Feeder<E> {
                 other => return Err(session.refusal(other)),
             }
         };
-        let deliveries = Deliveries {
-            end: End::new(session.clone()),
-            batches: batches.subscribe(),
-            next: 1,
-            last_at_opening,
-            error: PhantomData,
-        };
-        Ok((Self { end: End::new(session), batches, position, is_in_doubt: false, error: PhantomData }, deliveries))
-    }
-
-    /// Changes the feeder's error type, for example to [`FlowError`].
-    pub fn with_error<F: From<FlowError>>(self) -> Feeder<F> {
-        let Self { end, batches, position, is_in_doubt, .. } = self;
-        Feeder { end, batches, position, is_in_doubt, error: PhantomData }
+        let deliveries =
+            Deliveries { end: End::new(session.clone()), batches: batches.subscribe(), next: 1, last_at_opening };
+        Ok((Self { end: End::new(session), batches, position, is_in_doubt: false }, deliveries))
     }
 
     /// The position of the last batch that is stored under this name. Resume the source there.
@@ -139,22 +125,18 @@ impl<E: From<FlowError>> Feeder<E> {
     ///
     /// # Panics
     /// If a port is not an input of this system.
-    pub async fn send(&mut self, signals: Signals, position: impl Into<Vec<u8>>) -> Result<(), E> {
+    pub async fn send(&mut self, signals: Signals, position: impl Into<Vec<u8>>) -> Result<(), FlowError> {
         let calls = self.end.encode(signals);
         let position = Bytes::from(position.into());
         let session = &self.end.session;
         if self.is_in_doubt {
-            return Err(session
-                .error(ErrorKind::InDoubt, "its last batch may or may not be stored; open it again")
-                .into());
+            return Err(session.error(ErrorKind::InDoubt, "its last batch may or may not be stored; open it again"));
         }
         for (what, bytes, max) in
             [("batch", &calls.bytes, BATCH_BYTES_MAX), ("position", &position, POSITION_BYTES_MAX)]
         {
             if bytes.len() > max {
-                return Err(session
-                    .refused(&format!("the {what} has {} bytes, and the limit is {max}", bytes.len()))
-                    .into());
+                return Err(session.refused(&format!("the {what} has {} bytes, and the limit is {max}", bytes.len())));
             }
         }
         self.end.check_encoded(&calls)?;
@@ -168,7 +150,7 @@ impl<E: From<FlowError>> Feeder<E> {
                 Response::Done if offset == calls.bytes.len() => break,
                 Response::Done => {}
                 Response::StartOver => offset = 0,
-                other => return Err(session.refusal(other).into()),
+                other => return Err(session.refusal(other)),
             }
         }
         self.batches.send_replace(number);
@@ -177,20 +159,14 @@ impl<E: From<FlowError>> Feeder<E> {
     }
 }
 
-impl<E: From<FlowError>> Deliveries<E> {
-    /// Changes the error type of the deliveries, for example to [`FlowError`].
-    pub fn with_error<F: From<FlowError>>(self) -> Deliveries<F> {
-        let Self { end, batches, next, last_at_opening, .. } = self;
-        Deliveries { end, batches, next, last_at_opening, error: PhantomData }
-    }
-
+impl Deliveries {
     /// The next outputs. `None` once the [`Feeder`] is dropped and all have come. If it is cancelled, none is lost.
     ///
     /// # Errors
     /// If the name was opened again, if this build lacks one of the outputs, and as for
     /// [`Host::feeder`](crate::hosts::Host::feeder).
     /// If the error [is a stall](ErrorKind::Stuck), call it again to keep waiting.
-    pub async fn recv(&mut self) -> Result<Option<Delivery>, E> {
+    pub async fn recv(&mut self) -> Result<Option<Delivery>, FlowError> {
         let mut bytes = Vec::new();
         loop {
             let last_batch = self.batches.has_changed().is_err().then(|| *self.batches.borrow());
@@ -217,7 +193,7 @@ impl<E: From<FlowError>> Deliveries<E> {
                     }
                 }
                 Response::Drained => return Ok(None),
-                other => return Err(self.end.session.refusal(other).into()),
+                other => return Err(self.end.session.refusal(other)),
             }
         }
     }
@@ -226,17 +202,17 @@ impl<E: From<FlowError>> Deliveries<E> {
     ///
     /// # Errors
     /// If there has been no such delivery yet, and as for [`recv`](Self::recv).
-    pub async fn acknowledge(&mut self, number: u64) -> Result<(), E> {
+    pub async fn acknowledge(&mut self, number: u64) -> Result<(), FlowError> {
         match self.end.session.ask(Action::Acknowledge(number)).await? {
             Response::Done => self.next = self.next.max(number + 1),
-            other => return Err(self.end.session.refusal(other).into()),
+            other => return Err(self.end.session.refusal(other)),
         }
         Ok(())
     }
 
     /// Stores a milestone of the pipeline that uses the feeder.
-    pub(crate) async fn record(&mut self, milestone: Milestone) -> Result<(), E> {
-        Ok(self.end.session.record(milestone).await?)
+    pub(crate) async fn record(&mut self, milestone: Milestone) -> Result<(), FlowError> {
+        self.end.session.record(milestone).await
     }
 }
 
@@ -303,13 +279,13 @@ impl End {
     }
 }
 
-impl<E> fmt::Debug for Feeder<E> {
+impl fmt::Debug for Feeder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Feeder").field(&self.end.session.name).finish()
     }
 }
 
-impl<E> fmt::Debug for Deliveries<E> {
+impl fmt::Debug for Deliveries {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Deliveries").field(&self.end.session.name).finish()
     }

@@ -8,7 +8,7 @@ use std::fmt::Display;
 
 use percent_encoding::percent_decode_str;
 
-use crate::persistence::sql::driver::SqlError;
+use crate::driver::SqlError;
 
 /// The keywords of libpq 18, with their environment variables. `options.rs` and `ssl.rs` give them their meanings.
 pub(super) const KEYWORDS: &[(&str, &str)] = &[

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::wire::Wire;
-use crate::persistence::sql::driver::SqlError;
+use crate::driver::SqlError;
 
 /// A busy connection reuses the count from its last commit. An old count won't do, since `FLUSH STATUS` resets it.
 const COUNT_AGE_MAX: Duration = Duration::from_secs(1);

@@ -20,8 +20,8 @@ use super::options::{Host, Options};
 use super::own_certificate::Presenter;
 use super::require_auth;
 use super::ssl::Mode;
+use crate::driver::{Socket, SqlError, in_time, unix_socket};
 use crate::lock;
-use crate::persistence::sql::driver::{Socket, SqlError, in_time, unix_socket};
 
 pub(super) struct Dialer {
     options: Options,
@@ -238,7 +238,7 @@ async fn agrees_to_tls(tcp: &mut TcpStream) -> Result<bool, SqlError> {
 async fn socket_of_peer(path: &str, peer: &str) -> Result<Box<dyn Socket>, SqlError> {
     #[cfg(unix)]
     {
-        let socket = crate::persistence::sql::driver::unix_stream(path).await?;
+        let socket = crate::driver::unix_stream(path).await?;
         let uid = socket.peer_cred()?.uid();
         let user = nix::unistd::User::from_uid(uid.into()).map_err(SqlError::transient)?;
         match user.map(|user| user.name) {

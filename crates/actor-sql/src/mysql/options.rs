@@ -8,9 +8,9 @@ use mysql_common::proto::codec::Compression;
 use percent_encoding::percent_decode_str;
 use rustls::ClientConfig;
 
-use crate::persistence::sql::driver::SqlError;
-use crate::persistence::sql::settings::Settings;
-use crate::persistence::sql::tls::{Issuers, Verifier};
+use crate::driver::SqlError;
+use crate::settings::Settings;
+use crate::tls::{Issuers, Verifier};
 
 /// The highest `wait_timeout` that servers on all systems take.
 const IDLE_SECONDS_MAX: u64 = 2_147_483;

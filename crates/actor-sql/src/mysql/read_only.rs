@@ -1,6 +1,6 @@
 //! Keeps writes off a server that was demoted. `read_only` itself does not stop a user with enough privileges.
 
-use crate::persistence::sql::driver::SqlError;
+use crate::driver::SqlError;
 
 /// An expression. The variable is a number or a word, depending on the server.
 pub(super) const IS_OFF: &str = "CONCAT(@@read_only) IN ('0', 'OFF')";

@@ -12,8 +12,8 @@ use super::conninfo::Conninfo;
 use super::require_auth::Methods;
 use super::ssl::Ssl;
 use super::{defaults, passfile};
-use crate::persistence::sql::driver::SqlError;
-use crate::persistence::sql::settings::Settings;
+use crate::driver::SqlError;
+use crate::settings::Settings;
 
 const UNSUPPORTED: [&str; 7] = [
     "oauth_client_id",

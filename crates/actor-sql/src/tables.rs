@@ -10,11 +10,12 @@
 
 use std::hash::{BuildHasher as _, RandomState};
 
+use quorate_actor::Epoch;
+use quorate_actor::persistence::PAGE_STREAMS_MAX;
+use quorate_actor::persistence::{Change, Head, Opened, PAGE_EVENTS_MAX, PersistenceError};
+
 use super::driver::{Parameter, Row, SqlError};
 use super::pool::Session;
-use crate::Epoch;
-use crate::persistence::journal::PAGE_STREAMS_MAX;
-use crate::persistence::{Change, Head, Opened, PAGE_EVENTS_MAX, PersistenceError};
 
 /// The size of a snapshot's pieces, which is part of the format. It is that of the largest append.
 const PIECE_BYTES: usize = 256 << 10;

@@ -1,4 +1,4 @@
-//! A journal in PostgreSQL, MySQL or MariaDB.
+//! The calls of the journal.
 //!
 //! Each opening and each write is one transaction, which starts by locking the row of the stream's head. The commit is
 //! sent only while that lock is held. So whoever gets the lock next sees the final outcome of all earlier commits, even
@@ -11,42 +11,24 @@
 //! in order, so a later commit that waits for a replica also covers those. Only inspection is exempt: `peek`, and a
 //! read-only journal.
 
-mod builder;
-mod confirmed;
-mod driver;
-mod durability;
-#[cfg(feature = "mysql")]
-mod mysql;
-mod pool;
-#[cfg(feature = "postgres")]
-mod postgres;
-#[cfg(feature = "postgres")]
-mod revocation;
-mod risk;
-mod schema;
-mod settings;
-mod tables;
-mod tls;
-
 use std::fmt;
 use std::hash::{BuildHasher as _, RandomState};
 
-pub use self::builder::{SqlJournalBuilder, SqlSetupError};
-use self::confirmed::Confirmed;
-use self::driver::SqlError;
-pub use self::durability::Durability;
-use self::pool::Pool;
-use self::tables::{Outcome, Tables};
-use super::error::PersistenceError;
-use super::journal::{Change, Head, Journal, JournalFuture, Opened};
-use crate::Epoch;
+use quorate_actor::Epoch;
+use quorate_actor::persistence::{Change, Head, Journal, JournalFuture, Opened, PersistenceError};
+
+use super::confirmed::Confirmed;
+use super::driver::SqlError;
+use super::pool::Pool;
+use super::tables::{Outcome, Tables};
 
 /// A journal in PostgreSQL 12 or later (feature `postgres`), or in MySQL or MariaDB (feature `mysql`). All members of a
 /// cluster can share it, whatever their provider.
 ///
 /// ```no_run
 /// # use std::sync::Arc;
-/// # use quorate_actor::persistence::{Durable, SqlJournal};
+/// # use quorate_actor::persistence::Durable;
+/// # use quorate_actor_sql::SqlJournal;
 /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 /// let url = "postgres://shop:secret@db.example.com/shop?sslmode=verify-full&sslrootcert=ca.pem";
 /// let journal = Arc::new(SqlJournal::builder(url).connect().await?);
@@ -69,11 +51,11 @@ use crate::Epoch;
 /// | a stream has rows but no head, or events after its head | opening it fails |
 /// | a snapshot is missing | the events are replayed; if some were deleted, opening the stream fails |
 ///
-/// To check a build with only `SELECT`, or on a replica, use [`read_only`](SqlJournalBuilder::read_only).
+/// To check a build with only `SELECT`, or on a replica, use [`read_only`](crate::SqlJournalBuilder::read_only).
 ///
 /// # Failures
 ///
-/// After a lost connection, a call reconnects and tries again until its [timeout](SqlJournalBuilder::timeout). It finds
+/// After a lost connection, a call reconnects and tries again until its [timeout](crate::SqlJournalBuilder::timeout). It finds
 /// out whether an unanswered commit took effect, so nothing is stored twice. If it can't, it fails with
 /// [`Storage`](PersistenceError::Storage).
 ///
@@ -81,7 +63,7 @@ use crate::Epoch;
 ///
 /// Connect to the primary. If a replica can take over, replicate synchronously or semi-synchronously, or a failover can
 /// lose acknowledged events. No call then returns what only the primary has, even after a restart or a cancelled commit.
-/// The journal's transactions raise `synchronous_commit` to `on`. [`Durability`] lists the settings that it refuses.
+/// The journal's transactions raise `synchronous_commit` to `on`. [`Durability`](crate::Durability) lists the settings that it refuses.
 ///
 /// Nothing is acknowledged on a MySQL or MariaDB server that has `read_only` set, even if the user's privileges let it write.
 /// The call reconnects instead, and so follows a switchover.
@@ -90,10 +72,10 @@ use crate::Epoch;
 ///
 /// PgBouncer works in session mode and in transaction mode.
 pub struct SqlJournal {
-    pool: Pool,
-    table_prefix: String,
-    confirmed: Confirmed,
-    is_read_only: bool,
+    pub(super) pool: Pool,
+    pub(super) table_prefix: String,
+    pub(super) confirmed: Confirmed,
+    pub(super) is_read_only: bool,
 }
 
 /// One call of [`Journal::write`], across its attempts.
@@ -107,47 +89,6 @@ struct Write {
 }
 
 impl SqlJournal {
-    /// Starts with a URL: `postgres://USER:PASSWORD@HOST:PORT/DATABASE`, or the same with `mysql://`.
-    ///
-    /// Percent-encode special characters in the password.
-    ///
-    /// # PostgreSQL
-    ///
-    /// The string means what it means to `psql`, as a URL or as `host=... dbname=...`. That includes each `sslmode`,
-    /// client certificates, revocation lists, `require_auth`, Unix sockets, the `PG*` variables, `~/.pgpass`,
-    /// `~/.postgresql/` and service files. Among several hosts the primary is used, and the last one that worked is tried
-    /// first. Without a `connect_timeout`, each address gets half of the [timeout](SqlJournalBuilder::timeout).
-    ///
-    /// The default, `sslmode=prefer`, goes on in plain text if TLS fails. It then logs a warning.
-    ///
-    /// These are refused by name: `gssencmode=require`, OAuth, SCRAM keys, `sslkeylogfile`, `replication`, TLS before 1.2,
-    /// protocol 3.2 as the minimum, and a `target_session_attrs` that asks for a standby. `sslpassword` decrypts keys in
-    /// PKCS #8, which OpenSSL 3 writes; a key with a `DEK-Info` header is refused. Delta and partitioned revocation lists
-    /// can revoke a certificate, but can't vouch for one.
-    ///
-    /// # MySQL and MariaDB
-    ///
-    /// An account can use `mysql_native_password`, `caching_sha2_password`, `sha256_password` or `ed25519`.
-    ///
-    /// | parameter | meaning |
-    /// |---|---|
-    /// | `socket=PATH` | connect to a Unix socket |
-    /// | `require_ssl=true` | TLS with the public CAs; for your own, use [`tls`](SqlJournalBuilder::tls) |
-    /// | `verify_ca=false`, `verify_identity=false` | with `require_ssl`: accept any certificate, or any name in it |
-    /// | `enable_cleartext_plugin=true` | send the plain password if the server asks for it |
-    /// | `compression=on`, `fast`, `best` or a digit | compress the traffic |
-    /// | `tcp_keepalive=MILLISECONDS`, `tcp_nodelay=false` | options of the socket |
-    /// | `stmt_cache_size=64` | how many statements a connection keeps prepared |
-    /// | `max_allowed_packet=BYTES` | the largest packet that is sent or read; 16 MiB by default |
-    /// | `wait_timeout=SECONDS` | after how long the server closes an idle connection |
-    /// | `client_found_rows=true` | set that flag of the protocol |
-    ///
-    /// `prefer_socket=true` and `secure_auth=false` only permit what the journal never does: to move to the socket that the
-    /// server names, and to use the passwords of MySQL 4.0. Each logs a warning.
-    pub fn builder(url: impl Into<String>) -> SqlJournalBuilder {
-        SqlJournalBuilder::new(url.into())
-    }
-
     fn check_writable(&self, stream: &str) -> Result<(), PersistenceError> {
         if self.is_read_only {
             return Err(PersistenceError::Storage("a `read_only` journal can't open a stream or write to it".into()));

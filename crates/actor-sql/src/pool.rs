@@ -4,20 +4,21 @@
 //! closes its connection.
 
 use std::sync::Mutex;
+use std::time::Duration;
 
+use quorate_actor::persistence::PersistenceError;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::driver::{Connection, Dialect, Driver, Parameter, Pending, Row, SqlError, in_time};
 use super::durability::Durability;
 use super::settings::Limits;
-use crate::backoff::Backoff;
 use crate::lock;
-use crate::persistence::PersistenceError;
 
-/// The first failure is usually just a connection that the server has closed. The longest pause is how late a call may
-/// notice that the server is back.
-const BACKOFF: Backoff = Backoff::from_millis(10, 500);
+/// The first failure is usually just a connection that the server has closed.
+const PAUSE_MIN: Duration = Duration::from_millis(10);
+/// How late a call may notice that the server is back.
+const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 pub(super) struct Pool {
     driver: Box<dyn Driver>,
@@ -49,7 +50,7 @@ impl Pool {
     }
 
     pub(super) fn retries(&self) -> Retries {
-        Retries { deadline: Instant::now() + self.limits.call, backoff: BACKOFF }
+        Retries { deadline: Instant::now() + self.limits.call, pause: PAUSE_MIN }
     }
 
     async fn statement<T>(&self, step: Pending<'_, T>) -> Result<T, SqlError> {
@@ -115,13 +116,14 @@ impl<'p> Session<'p> {
 /// The attempts of one call.
 pub(super) struct Retries {
     deadline: Instant,
-    backoff: Backoff,
+    pause: Duration,
 }
 
 impl Retries {
     /// Waits for the next attempt, or gives up.
     pub(super) async fn back_off(&mut self, error: SqlError) -> Result<(), PersistenceError> {
-        let pause = self.backoff.fail();
+        let pause = self.pause;
+        self.pause = (2 * pause).min(PAUSE_MAX);
         if error.is_permanent || Instant::now() + pause >= self.deadline {
             return Err(PersistenceError::Storage(error.message));
         }

@@ -12,7 +12,7 @@ use tokio_postgres::tls::{ChannelBinding, TlsStream};
 
 use super::channel_binding::server_end_point;
 use super::conninfo::Conninfo;
-use crate::persistence::sql::driver::SqlError;
+use crate::driver::SqlError;
 
 const METHODS: [&str; 7] = ["none", "password", "md5", "gss", "sspi", "scram-sha-256", "oauth"];
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use super::conninfo::{Conninfo, KEYWORDS};
-use crate::persistence::sql::driver::SqlError;
+use crate::driver::SqlError;
 
 /// Where Debian's libpq has the system's service file. Other builds need `PGSYSCONFDIR`.
 const SYSTEM_DIRECTORY: &str = "/etc/postgresql-common";

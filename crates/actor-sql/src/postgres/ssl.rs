@@ -9,10 +9,10 @@ use rustls::{ClientConfig, SupportedProtocolVersion};
 
 use super::conninfo::Conninfo;
 use super::{defaults, own_certificate};
-use crate::persistence::sql::driver::SqlError;
-use crate::persistence::sql::revocation::Revocations;
-use crate::persistence::sql::settings::Settings;
-use crate::persistence::sql::tls::{Issuers, Verifier};
+use crate::driver::SqlError;
+use crate::revocation::Revocations;
+use crate::settings::Settings;
+use crate::tls::{Issuers, Verifier};
 
 /// The values of `sslmode`, from the weakest to the strongest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,12 +1,14 @@
 //! Which host runs which subsystem.
 
-#![allow(deprecated, reason = "serde goes through the first type")]
+mod wire;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use self::wire::Sent;
+pub(super) use self::wire::is_setting;
 use super::builds::BuildId;
 use super::discards::Discards;
 use super::policy::{OnDivergence, OnPoison};
@@ -29,7 +31,7 @@ pub const INSTANCES_MAX: usize = 64;
 ///     .snapshots(Duration::from_secs(1));
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "super::legacy::Descriptor", into = "super::legacy::Descriptor")]
+#[serde(from = "Sent", into = "Sent")]
 #[non_exhaustive]
 #[must_use]
 pub struct Descriptor {
@@ -53,8 +55,6 @@ pub struct Descriptor {
     pub on_divergence: OnDivergence,
     /// The paths of the stored states that may be [discarded](Self::discard()).
     pub discard: BTreeSet<String>,
-    /// Those of a later release, which are passed on.
-    pub(super) later_settings: BTreeSet<String>,
 }
 
 /// Where a subsystem runs.
@@ -112,7 +112,6 @@ impl Descriptor {
             on_poison: OnPoison::default(),
             on_divergence: OnDivergence::default(),
             discard: BTreeSet::new(),
-            later_settings: BTreeSet::new(),
         }
     }
 
@@ -204,7 +203,11 @@ impl Descriptor {
 
     /// The name and the host of each instance of a subsystem.
     pub fn instances_of<'a>(&'a self, path: &'a str) -> impl Iterator<Item = (String, &'a str)> {
-        instances_of(&self.places, path)
+        let hosts = find_place(&self.places, path).into_iter().flat_map(|(Place { hosts, .. }, group)| {
+            let (first, count) = group.map_or((0, INSTANCES_MAX), |group| (group.host(hosts.len()), 1));
+            hosts.iter().skip(first).take(count)
+        });
+        hosts.enumerate().map(|(number, host)| (instance_name(path, number), host.as_str()))
     }
 
     /// A subsystem that has several instances here, and only one in `earlier`. Hosts refuse that while their builds
@@ -220,12 +223,6 @@ impl Descriptor {
     }
 }
 
-impl From<&Self> for Descriptor {
-    fn from(descriptor: &Self) -> Self {
-        descriptor.clone()
-    }
-}
-
 type Places = BTreeMap<String, Place>;
 
 /// The place of a system. That of a partitioned system comes with the key group that the path lies in.
@@ -235,14 +232,6 @@ pub(super) fn find_place<'p, 'a>(places: &'p Places, path: &'a str) -> Option<(&
         Some(place) => Some((place, None)),
         None => KeyGroup::at(path).and_then(|group| Some((places.get(group.whole)?, Some(group)))),
     })
-}
-
-pub(super) fn instances_of<'a>(places: &'a Places, path: &'a str) -> impl Iterator<Item = (String, &'a str)> {
-    let hosts = find_place(places, path).into_iter().flat_map(|(Place { hosts, .. }, group)| {
-        let (first, count) = group.map_or((0, INSTANCES_MAX), |group| (group.host(hosts.len()), 1));
-        hosts.iter().skip(first).take(count)
-    });
-    hosts.enumerate().map(|(number, host)| (instance_name(path, number), host.as_str()))
 }
 
 /// No path has a bracket.

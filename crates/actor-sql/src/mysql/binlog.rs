@@ -3,7 +3,7 @@
 use mysql_common::Value;
 
 use super::wire::Wire;
-use crate::persistence::sql::driver::SqlError;
+use crate::driver::SqlError;
 
 /// What the filters do with the journal's database. Only a restart changes them.
 #[derive(Clone, Copy, PartialEq, Eq)]

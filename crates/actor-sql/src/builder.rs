@@ -30,8 +30,51 @@ pub struct SqlJournalBuilder {
 #[error("can't set up the SQL journal: {0}")]
 pub struct SqlSetupError(String);
 
+impl SqlJournal {
+    /// Starts with a URL: `postgres://USER:PASSWORD@HOST:PORT/DATABASE`, or the same with `mysql://`.
+    ///
+    /// Percent-encode special characters in the password.
+    ///
+    /// # PostgreSQL
+    ///
+    /// The string means what it means to `psql`, as a URL or as `host=... dbname=...`. That includes each `sslmode`,
+    /// client certificates, revocation lists, `require_auth`, Unix sockets, the `PG*` variables, `~/.pgpass`,
+    /// `~/.postgresql/` and service files. Among several hosts the primary is used, and the last one that worked is tried
+    /// first. Without a `connect_timeout`, each address gets half of the [timeout](SqlJournalBuilder::timeout).
+    ///
+    /// The default, `sslmode=prefer`, goes on in plain text if TLS fails. It then logs a warning.
+    ///
+    /// These are refused by name: `gssencmode=require`, OAuth, SCRAM keys, `sslkeylogfile`, `replication`, TLS before 1.2,
+    /// protocol 3.2 as the minimum, and a `target_session_attrs` that asks for a standby. `sslpassword` decrypts keys in
+    /// PKCS #8, which OpenSSL 3 writes; a key with a `DEK-Info` header is refused. Delta and partitioned revocation lists
+    /// can revoke a certificate, but can't vouch for one.
+    ///
+    /// # MySQL and MariaDB
+    ///
+    /// An account can use `mysql_native_password`, `caching_sha2_password`, `sha256_password` or `ed25519`.
+    ///
+    /// | parameter | meaning |
+    /// |---|---|
+    /// | `socket=PATH` | connect to a Unix socket |
+    /// | `require_ssl=true` | TLS with the public CAs; for your own, use [`tls`](SqlJournalBuilder::tls) |
+    /// | `verify_ca=false`, `verify_identity=false` | with `require_ssl`: accept any certificate, or any name in it |
+    /// | `enable_cleartext_plugin=true` | send the plain password if the server asks for it |
+    /// | `compression=on`, `fast`, `best` or a digit | compress the traffic |
+    /// | `tcp_keepalive=MILLISECONDS`, `tcp_nodelay=false` | options of the socket |
+    /// | `stmt_cache_size=64` | how many statements a connection keeps prepared |
+    /// | `max_allowed_packet=BYTES` | the largest packet that is sent or read; 16 MiB by default |
+    /// | `wait_timeout=SECONDS` | after how long the server closes an idle connection |
+    /// | `client_found_rows=true` | set that flag of the protocol |
+    ///
+    /// `prefer_socket=true` and `secure_auth=false` only permit what the journal never does: to move to the socket that the
+    /// server names, and to use the passwords of MySQL 4.0. Each logs a warning.
+    pub fn builder(url: impl Into<String>) -> SqlJournalBuilder {
+        SqlJournalBuilder::new(url.into())
+    }
+}
+
 impl SqlJournalBuilder {
-    pub(super) fn new(url: String) -> Self {
+    fn new(url: String) -> Self {
         let limits = Limits { connections: 8, call: Duration::from_secs(10) };
         let settings = Settings { url, ca: None, identity: None, limits, is_read_only: false };
         Self { settings, table_prefix: "quorate".into(), durability: Durability::default() }
@@ -79,7 +122,7 @@ impl SqlJournalBuilder {
         Self { durability, ..self }
     }
 
-    /// Makes a journal for [`check_stored`](crate::persistence::Persistent::check_stored) that never writes or locks a row.
+    /// Makes a journal for [`check_stored`](quorate_actor::persistence::Persistent::check_stored) that never writes or locks a row.
     /// It only needs `SELECT` on the tables, which must exist, and it can use a replica.
     ///
     /// Opening a stream and writing to it fail. Reads show what the server has, even if a failover could still lose that.

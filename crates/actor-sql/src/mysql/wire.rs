@@ -21,7 +21,7 @@ use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_rustls::TlsConnector;
 
-use crate::persistence::sql::driver::{Socket, SqlError};
+use crate::driver::{Socket, SqlError};
 
 /// The least room for one read from the socket.
 const READ_BYTES: usize = 16 << 10;

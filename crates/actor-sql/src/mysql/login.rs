@@ -7,7 +7,7 @@ use tokio::net::TcpStream;
 
 use super::options::Options;
 use super::wire::Wire;
-use crate::persistence::sql::driver::{Socket, SqlError, unix_socket};
+use crate::driver::{Socket, SqlError, unix_socket};
 
 pub(super) async fn connect(options: &Options) -> Result<Wire, SqlError> {
     let mut wire = Wire::new(socket(options).await?, options.packet_bytes_max);
