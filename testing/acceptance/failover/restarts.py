@@ -145,6 +145,7 @@ def successor_has_gap_in_binlog(stage: Stage, old: Database, crashed: Database, 
     crashed.start()
     stage.writers.write(old, 5)
     wait(lambda: crashed.ids() == old.ids() and stage.known() == 3, "it replicates again")
+    stage.wait_until_warm(crashed)
     assert stage.kill(old) is crashed
     assert f"{delayed} can't follow {crashed}: the source has purged" in last_recovery(stage)["Steps"]
     stage.count(crashed, may_lose=False, apart=(delayed,))

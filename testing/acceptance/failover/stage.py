@@ -28,6 +28,8 @@ ALIAS, TOKEN, API_PORT, DATABASE_PORT = "shop", "a long random text", 3000, 3306
 IS_LONG = bool(os.environ.get("LONG"))
 # Longer than any failover takes.
 QUIET_SECONDS = 7
+# An uptime leaves the start open by two seconds, and the primary is probed once a second.
+UPTIME_SECONDS_MIN = 4
 # The replicas have this many rows before anything happens.
 FIRST_ROWS = 10
 # The key with which a scenario keeps the replication that it has set up.
@@ -129,6 +131,11 @@ class Stage:
     def wait_until_protected(self) -> None:
         """Waits until Quorate has recorded that commits wait for a replica."""
         wait(lambda: "no replica acknowledges" not in str(self.api("GET", f"check/{ALIAS}")), "the cluster is protected")
+
+    def wait_until_warm(self, *replicas: Database) -> None:
+        """A replica that has only just started may have lost its relay log, and then there is rightly no failover."""
+        uptimes = lambda: (int(it.read("SHOW GLOBAL STATUS LIKE 'Uptime'")[0]["Value"]) for it in replicas)
+        wait(lambda: min(uptimes()) >= UPTIME_SECONDS_MIN, "no replica has just started")
 
     def start_nodes(self, **failover) -> None:
         """Starts Quorate with these keys."""

@@ -16,8 +16,6 @@ from stage import ALIAS, Stage, call
 
 # A fault lasts up to this long: less than it takes to notice, or more.
 SECONDS_MAX = 5
-# An uptime leaves the start open by two seconds, and the primary is probed once a second.
-UPTIME_SECONDS_MIN = 4
 # Each look asks every server, or for all rows, and takes the processor from those that are starting.
 SETTLING = {"seconds": 90, "interval": 0.4}
 
@@ -76,9 +74,7 @@ class Trial:
     def restore_primary(self) -> contextlib.AbstractContextManager:
         """It dies, and after the failover it is restored from a backup that has no rows."""
         old = self.primary
-        # A replica that has only just started may have lost its relay log, and then there is rightly no failover.
-        uptime = lambda it: int(it.read("SHOW GLOBAL STATUS LIKE 'Uptime'")[0]["Value"])
-        wait(lambda: min(uptime(it) for it in self.stage.databases if it is not old) >= UPTIME_SECONDS_MIN, "no replica has just started")
+        self.stage.wait_until_warm(*(it for it in self.stage.databases if it is not old))
 
         def restore() -> None:
             wait(lambda: self.stage.published() not in (old.key, None), "it is replaced")

@@ -335,11 +335,11 @@ impl Probe<'_> {
 pub(crate) async fn ask(connection: &mut Connection, binlog: Binlog) -> Result<Answers, Failure> {
     let words = connection.dialect();
     // The order matters. What is executed must include what the channels have applied, and all that was written before
-    // the server became read-only.
+    // the server became read-only. A replica that leaves meanwhile must not be counted without being listed.
     let binlog = if binlog == Binlog::Ask { words.binlog() } else { "SELECT NULL" };
-    let statements = [dialect::VARIABLES, dialect::STATUS, words.channels(), words.gtids(), binlog, words.replicas()];
+    let statements = [dialect::VARIABLES, words.replicas(), dialect::STATUS, words.channels(), words.gtids(), binlog];
     let answers = connection.query_all(&statements.map(|it| format!("{PROBE_MARK} {it}")).join("; ")).await?;
-    let [variables, status, channels, gtids, binlog, replicas] =
+    let [variables, replicas, status, channels, gtids, binlog] =
         <[Rows; 6]>::try_from(answers).map_err(|_| "the server has not answered each statement".to_owned())?;
     let version = connection.version.clone();
     let variables = variables.transposed();
