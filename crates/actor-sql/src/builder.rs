@@ -117,7 +117,7 @@ impl SqlJournalBuilder {
         self
     }
 
-    /// What an acknowledged write must survive. The default is [`Durability::Crash`].
+    /// What an acknowledged write must survive. The default is [`Durability::PowerLoss`].
     pub fn durability(self, durability: Durability) -> Self {
         Self { durability, ..self }
     }

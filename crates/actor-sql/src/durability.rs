@@ -12,6 +12,7 @@ use super::risk::{Incident, Risk};
 pub enum Durability {
     /// All that [`Crash`](Self::Crash) does, and a loss of power. That also needs `fsync = on` and
     /// `full_page_writes = on`, or `innodb_flush_log_at_trx_commit = 1` and, with a binary log, `sync_binlog = 1`.
+    #[default]
     PowerLoss,
     /// A crash of the database's process, and a failover to a synchronous replica. This refuses unlogged tables and
     /// `innodb_flush_log_at_trx_commit = 0`. Writes fail while semi-synchronous replication is enabled but has fallen
@@ -20,8 +21,7 @@ pub enum Durability {
     /// with MySQL `connect` logs a warning that it can't check them.
     ///
     /// `fsync = off` is accepted with a warning: such a server has handed each commit to the operating system, and so keeps
-    /// this promise. It is common in tests. In production, choose [`PowerLoss`](Self::PowerLoss), which refuses it.
-    #[default]
+    /// this promise. It is common in tests.
     Crash,
     /// Whatever the server's settings give.
     Any,

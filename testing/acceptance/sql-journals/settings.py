@@ -8,7 +8,7 @@ from server import ACCEPTANCE, free_port
 from shell import Findings, Journal, wait_for
 
 
-def outcome(program: str, url: str, prefix: str, durability: str = "default") -> str:
+def outcome(program: str, url: str, prefix: str, durability: str = "crash") -> str:
     """That of connecting, and then of a write."""
     with Journal(program, url, prefix, durability=durability) as journal:
         if journal.connected != "ok":
@@ -22,7 +22,7 @@ def postgres_settings(program: str, database: Database) -> None:
     url = database.url()
     with Findings() as findings:
         findings.expect("fsync", outcome(program, url, "risky"), "ok")
-        findings.expect("fsync", outcome(program, url, "risky", "power-loss"), "error fsync = off")
+        findings.expect("fsync", outcome(program, url, "risky", "default"), "error fsync = off")
         for change, undo, wanted in [
             ("ALTER TABLE risky_events_v1 SET UNLOGGED", "ALTER TABLE risky_events_v1 SET LOGGED", "risky_events_v1 is unlogged"),
             ("ALTER USER shop SET default_transaction_read_only = on", "ALTER USER shop RESET ALL", "read-only"),
@@ -37,7 +37,7 @@ def postgres_reload(program: str, database: Database) -> None:
     """A setting changes under an open connection."""
     assert isinstance(database, Postgres)
     database.configure(fsync="on")
-    with Journal(program, database.url("limited"), "reloaded", durability="power-loss") as journal, Findings() as findings:
+    with Journal(program, database.url("limited"), "reloaded", durability="default") as journal, Findings() as findings:
         findings.expect("safe settings", journal.call("append safe 0"), "ok 1")
         database.configure(full_page_writes="off")
         findings.expect("full_page_writes", journal.call("append torn 0"), "error full_page_writes = off")
@@ -72,7 +72,7 @@ def unlogged_commits(program: str, database: Database, findings: Findings) -> No
         "GRANT ALL ON unlogged.* TO shop, monitor; GRANT ALL ON shop.* TO monitor"
     )
 
-    def ignored(user: str, durability: str = "default") -> str:
+    def ignored(user: str, durability: str = "crash") -> str:
         return outcome(program, database.url(user).removesuffix("shop") + "unlogged", "risky", durability)
 
     findings.expect("a filter without semi-synchronous replication", ignored("monitor"), "ok")
@@ -95,12 +95,12 @@ def mysql_settings(program: str, database: Database) -> None:
     database.start()
     with Findings() as findings:
         for name, value, durability, wanted in [
-            (flush, "1", "power-loss", "ok"),
-            (flush, "0", "default", f"error {flush} = 0"),
+            (flush, "1", "default", "ok"),
+            (flush, "0", "crash", f"error {flush} = 0"),
             (flush, "0", "any", "ok"),
-            (flush, "2", "default", "ok"),
-            (flush, "2", "power-loss", f"error {flush} = 2"),
-            ("sync_binlog", "0", "power-loss", "error sync_binlog = 0"),
+            (flush, "2", "crash", "ok"),
+            (flush, "2", "default", f"error {flush} = 2"),
+            ("sync_binlog", "0", "default", "error sync_binlog = 0"),
             ("binlog_format", "STATEMENT", "any", "error BINLOG_FORMAT = STATEMENT"),
             ("max_allowed_packet", "65536", "any", "error max_allowed_packet"),
             ("max_prepared_stmt_count", "0", "any", "error max_prepared_stmt_count"),

@@ -16,7 +16,7 @@ class Journal:
     """`connected` is the outcome of connecting: `ok`, or `error` and a message."""
 
     def __init__(
-        self, program: str, url: str, prefix: str, seconds: int = SECONDS_MAX, durability: str = "default",
+        self, program: str, url: str, prefix: str, seconds: int = SECONDS_MAX, durability: str = "crash",
         environment: dict[str, str] | None = None,
     ) -> None:  # fmt: skip
         command = [*DIE_WITH_PARENT, program, url, prefix, str(seconds), durability]

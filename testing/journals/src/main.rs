@@ -15,7 +15,7 @@ mod storage;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_actor_sql::{SqlJournal, SqlJournalBuilder};
+use quorate_actor_sql::{Durability, SqlJournal, SqlJournalBuilder};
 
 /// Longer than any stall of a busy machine.
 const LONG: Duration = Duration::from_secs(120);
@@ -43,7 +43,9 @@ impl Database<'_> {
 
     fn with_query(self, login: &str, query: &str) -> SqlJournalBuilder {
         let Self { check, scheme, port } = self;
-        SqlJournal::builder(format!("{scheme}://{login}:{port}/shop{query}")).table_prefix(check).timeout(LONG)
+        let builder = SqlJournal::builder(format!("{scheme}://{login}:{port}/shop{query}"));
+        // PostgreSQL runs without fsync here.
+        builder.table_prefix(check).timeout(LONG).durability(Durability::Crash)
     }
 
     fn builder(self) -> SqlJournalBuilder {

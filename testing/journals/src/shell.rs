@@ -31,7 +31,7 @@ pub(crate) async fn run(url: &str, prefix: &str, seconds: &str, durability: &str
     let builder = SqlJournal::builder(url).table_prefix(prefix).timeout(Duration::from_secs(seconds.parse().unwrap()));
     let builder = match durability {
         "any" => builder.durability(Durability::Any),
-        "power-loss" => builder.durability(Durability::PowerLoss),
+        "crash" => builder.durability(Durability::Crash),
         "read-only" => builder.read_only(),
         _ => builder,
     };
