@@ -37,6 +37,9 @@ pub enum SendError {
     /// The sender and the receiver were [waiting for each other](crate::Mailbox#cycles), and the mailbox could grow no more.
     #[error("actors are waiting for each other, and the mailbox can't grow any further")]
     Deadlock,
+    /// The handler returned an error or panicked, maybe after a part of its work. Only a dead letter has this reason.
+    #[error("the actor failed on the message")]
+    Failed,
 }
 
 impl SendError {
@@ -54,6 +57,7 @@ impl SendError {
             Self::Undecodable => "undecodable",
             Self::TooLarge => "too_large",
             Self::Deadlock => "deadlock",
+            Self::Failed => "failed",
         }
     }
 }

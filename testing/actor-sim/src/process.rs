@@ -8,7 +8,7 @@ use quorate_actor::cluster::membership::{Provider, Settings, Standing};
 use quorate_actor::cluster::providers::SupportNode;
 use quorate_actor::cluster::{Cluster, LocalAffinity};
 use quorate_actor::remote::Remote;
-use quorate_actor::{DeadLetter, System};
+use quorate_actor::{DeadLetter, SendError, System};
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
@@ -112,7 +112,7 @@ impl Process {
         }
         let (world, id) = (self.world.clone(), self.id);
         let _dead_letters = self.system.events().subscribe(move |letter: &DeadLetter| {
-            if letter.message_type == std::any::type_name::<M>() {
+            if letter.message_type == std::any::type_name::<M>() && letter.reason != SendError::Failed {
                 world.history.record(Event::Interrupted(id));
             }
         });

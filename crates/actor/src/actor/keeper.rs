@@ -13,14 +13,15 @@ use crate::failure::{Failure, caught, guarded};
 use crate::gate::Gate;
 use crate::mailbox::inbox::Letter;
 use crate::observer::{Observer, Progress};
-use crate::pid::{Pid, Process as _, Signal};
+use crate::pid::{Pid, Signal};
+use crate::send_error::SendError;
 
 /// Takes the messages that an actor leaves behind.
 pub(crate) trait Keeper<M>: Observer {
     /// Whether the actor has to stop after this failure, whatever its strategy.
     fn is_fatal(&self, failure: &Failure) -> bool;
-    /// The actor with this name has failed on a message, or was killed while it was handling one.
-    fn note_unfinished(&self, name: &str, failure: Option<&Failure>);
+    /// The actor with this name has failed on a message. Returns the reason for its dead letter, if it gets one.
+    fn note_failed(&self, name: &str, failure: &Failure) -> Option<SendError>;
     /// Takes unhandled messages. They come before those that it has taken earlier.
     fn keep(&self, messages: Vec<Envelope<M>>);
 }
@@ -70,12 +71,6 @@ impl<A: Actor> Context<A> {
             tokens.recv().await;
             Sequel::Nothing
         }));
-    }
-
-    pub(super) fn report_unfinished(&self, failure: Option<&Failure>) {
-        if let Some(keeper) = self.keeper().filter(|_| self.extras.as_ref().is_some_and(|it| it.is_handling)) {
-            keeper.note_unfinished(&self.cell.name(), failure);
-        }
     }
 
     pub(super) fn keeper(&self) -> Option<&dyn Keeper<A::Message>> {

@@ -3,6 +3,7 @@
 //! An actor applies its strategy itself. It waits for its parent only if the strategy involves the parent, so a parent
 //! that is busy, or that waits for this very child, does not hold up a restart.
 
+use std::any::type_name;
 use std::future::poll_fn;
 use std::ops::ControlFlow;
 use std::pin::pin;
@@ -23,8 +24,9 @@ use crate::envelope::Envelope;
 use crate::failure::{Failure, caught, guarded};
 use crate::observer::Progress;
 use crate::pid::{Pid, Process, Reason, Signal, Terminated};
+use crate::send_error::SendError;
 use crate::supervision::{Directive, Strategy, SupervisionEvent};
-use crate::system::System;
+use crate::system::{DeadLetter, System};
 
 /// How long a failed actor waits for its parent's word while others wait for it. The parent may be one of them.
 const PARENT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -66,9 +68,6 @@ pub(super) async fn attend<A: Actor>(
         (Some(event), Some(actor)) => cx.handle(actor, *event).await,
         _ => Step::Start,
     };
-    if let Step::Recover(failure, _) = &step {
-        cx.report_unfinished(Some(failure));
-    }
     loop {
         cx.end_turn();
         step = match step {
@@ -143,7 +142,32 @@ impl<A: Actor> Context<A> {
         let span = self.span();
         let options = self.props.options.clone();
         let next = Next { actor, rest: options.as_ref().map_or(&[], |options| &options.on_receive) };
-        guarded(|| span.in_scope(|| next.run(self, envelope.message))).instrument(span.clone()).await
+        let outcome = guarded(|| span.in_scope(|| next.run(self, envelope.message))).instrument(span.clone()).await;
+        outcome.inspect_err(|failure| self.report_failed(failure))
+    }
+
+    /// Makes a dead letter of the message that the handler has failed on.
+    #[cold]
+    pub(super) fn report_failed(&self, failure: &Failure) {
+        let name = self.cell.name();
+        let reason = self.keeper().map_or(Some(SendError::Failed), |keeper| keeper.note_failed(&name, failure));
+        if let Some(reason) = reason {
+            self.report_lost(reason);
+        }
+    }
+
+    /// Makes a dead letter of the message that a virtual actor was handling when it was killed.
+    pub(super) fn report_interrupted(&self) {
+        if self.keeper().is_some() && self.extras.as_ref().is_some_and(|it| it.is_handling) {
+            self.report_lost(SendError::Stopped);
+        }
+    }
+
+    /// The handler has taken the message itself, so the letter has only its type and its sender.
+    fn report_lost(&self, reason: SendError) {
+        let mut letter = DeadLetter::new(self.cell.name(), type_name::<A::Message>(), reason);
+        letter.sender = self.sender().cloned();
+        self.system().dead_letter(letter);
     }
 
     /// A new span for the message being handled.

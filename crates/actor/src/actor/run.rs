@@ -44,6 +44,7 @@ pub(super) fn run<A: Actor>(cx: Context<A>) -> impl Future<Output = ()> + Send {
                     guarded(move || actor.receive(cx, message))
                 };
                 if let Err(failure) = handling.await {
+                    it.cx.report_failed(&failure);
                     it.event = Some(Box::new(Event::Sequel(Sequel::Fail(failure))));
                 }
             }
@@ -165,7 +166,7 @@ impl<A: Actor> Drop for Context<A> {
     fn drop(&mut self) {
         // The runtime drops a killed task without polling it.
         let _inside = Inside::enter();
-        self.report_unfinished(None);
+        self.report_interrupted();
         self.close();
         let mut reason = Reason::Killed;
         if let Some(mut extras) = self.extras.take() {

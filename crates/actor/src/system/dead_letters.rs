@@ -12,7 +12,7 @@ use crate::lock;
 use crate::pid::Pid;
 use crate::send_error::SendError;
 
-/// Published on the [event stream](System::events) for each message that was not delivered.
+/// Published on the [event stream](System::events) for each message that was not delivered, or whose handler failed.
 ///
 /// ```
 /// # #[tokio::main] async fn main() {

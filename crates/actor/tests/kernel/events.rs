@@ -97,6 +97,7 @@ fn metrics_count_what_has_happened_and_what_waits() {
             "mailbox_length_max 2",
             "asks_timed_out_total 0",
             "dead_letters_total{reason=\"stopped\"} 1",
+            "dead_letters_total{reason=\"failed\"} 1",
         ];
         assert_eq!(Vec::from_iter(text.lines().filter(|line| !line.starts_with('#'))), expected);
     });

@@ -233,7 +233,8 @@ fn an_endless_loop_that_keeps_a_paused_clock_still_is_cut_short_and_reported() {
     play(async |stage| {
         countdown(&stage, Duration::ZERO, false).try_tell(u32::MAX).unwrap();
         let error = timeout(SECOND, stage.system.try_shutdown(10 * SECOND)).await.unwrap().unwrap_err();
-        assert_eq!((error.undelivered, error.killed.len()), (1, 0));
+        // The message that is refused, and the one whose handler fails on that.
+        assert_eq!((error.undelivered, error.killed.len()), (2, 0));
     });
 }
 

@@ -4,7 +4,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_actor::testkit::{self, settle};
-use quorate_actor::{Actor, Address, Context, DeadLetter, Directive, Failure, Pid, Props, Reply, System, Terminated};
+use quorate_actor::{
+    Actor, Address, Context, DeadLetter, Directive, Failure, Pid, Props, Reply, SendError, System, Terminated,
+};
 use tokio::sync::oneshot;
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
@@ -16,6 +18,8 @@ pub(crate) fn play(test: impl AsyncFnOnce(Stage)) {
         let log = stage.log.clone();
         let _dead_letters = stage.system.events().subscribe(move |letter: &DeadLetter| match letter.take() {
             Some(Order::Note(number)) => log.write(format!("lost {number} ({})", letter.reason.name())),
+            // Each order to fail has one, and the hooks show the failure.
+            _ if letter.reason == SendError::Failed => {}
             _ => log.write(format!("lost an order ({})", letter.reason.name())),
         });
         test(stage).await;

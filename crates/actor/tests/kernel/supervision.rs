@@ -1,9 +1,12 @@
 //! Strategies, directives, limits and backoff.
 
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_actor::testkit::{Probe, advance};
-use quorate_actor::{Address, Directive, Failure, Reason, Strategy, SupervisionEvent};
+use quorate_actor::{
+    Actor, Address, Context, DeadLetter, Directive, Failure, Props, Reason, SendError, Strategy, SupervisionEvent,
+};
 use tokio::time::Instant;
 
 use crate::kernel::stage::Order::{self, Count, Fail, Note};
@@ -226,4 +229,36 @@ fn the_children_are_gone_before_the_new_state_starts() {
         give(&parent, [Fail("oops")]);
         assert_eq!(stage.seen().await, "p restarting (oops), c stopping, c stopped, c dropped, p dropped, p started");
     });
+}
+
+#[test]
+fn a_message_whose_handler_fails_is_a_dead_letter() {
+    struct Fragile;
+    impl Actor for Fragile {
+        type Message = u8;
+
+        async fn receive(&mut self, _: &mut Context<Self>, number: u8) -> Result<(), Failure> {
+            match number {
+                0 => Ok(()),
+                1 => Err(std::io::Error::from(std::io::ErrorKind::ConnectionRefused).into()),
+                _ => panic!("on purpose"),
+            }
+        }
+    }
+    // A traced actor takes the path of middleware.
+    for props in [Props::new(|| Fragile), Props::new(|| Fragile).traced()] {
+        play(async |stage| {
+            let letters = Arc::new(Mutex::new(Vec::new()));
+            let seen = letters.clone();
+            let _subscription = stage.system.events().subscribe(move |letter: &DeadLetter| {
+                seen.try_lock().unwrap().push((letter.message_type.to_string(), letter.reason));
+            });
+            let actor = stage.system.spawn(props.clone()).unwrap();
+            for number in [0, 1, 0, 2, 0] {
+                actor.tell(number).await.unwrap();
+            }
+            advance(SECOND).await;
+            assert_eq!(*letters.try_lock().unwrap(), vec![("u8".to_owned(), SendError::Failed); 2]);
+        });
+    }
 }

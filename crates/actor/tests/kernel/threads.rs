@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use quorate_actor::router::Routing;
-use quorate_actor::{Actor, Context, Failure, Mailbox, Overflow, Props, Strategy, System};
+use quorate_actor::{Actor, Context, Failure, Mailbox, Overflow, Props, SendError, Strategy, System};
 use tokio::task::JoinSet;
 
 const SENDERS: usize = 4;
@@ -44,7 +44,9 @@ async fn exactly_what_try_tell_accepts_is_handled() {
     });
     system.shutdown().await;
     assert_eq!(handled.load(Relaxed), accepted);
-    assert_eq!(accepted + system.metrics().dead_letters.values().sum::<u64>(), SENDERS as u64 * MESSAGES);
+    let mut refused = system.metrics().dead_letters;
+    refused.remove(&SendError::Failed);
+    assert_eq!(accepted + refused.values().sum::<u64>(), SENDERS as u64 * MESSAGES);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]

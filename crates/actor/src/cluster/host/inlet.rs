@@ -19,9 +19,7 @@ use crate::persistence::PersistenceError;
 use crate::remote::{Name, Packet, Protocol};
 use crate::stall::{Period, Stall};
 use crate::system::System;
-use crate::{
-    Actor, Address, AskError, DeadLetter, Delivery, Envelope, Epoch, Failure, Pid, Props, SendError, SpawnError, lock,
-};
+use crate::{Actor, Address, AskError, Delivery, Envelope, Epoch, Failure, Pid, Props, SendError, SpawnError, lock};
 
 /// By how many messages a detour may overfill a mailbox. The queues of two connections hold about as many small ones.
 const OVERFILL_MAX: usize = 16_384;
@@ -167,15 +165,16 @@ impl<M: Send> Keeper<M> for Record<M> {
         vitals.fence.is_some() || (!self.has_strategy && vitals.starting_for >= RESTARTS_TIME_MAX)
     }
 
-    fn note_unfinished(&self, name: &str, failure: Option<&Failure>) {
-        // Without a failure it was killed, and whoever did that has noted the loss.
-        if let Some(failure) = failure {
-            if !self.is_users || !is_failed_call(failure) {
-                return;
-            }
-            self.cluster.0.host.note_loss(1, format_args!("{} failed on a message: {failure}", shown(name)));
+    fn note_failed(&self, name: &str, failure: &Failure) -> Option<SendError> {
+        // The cluster repeats its own requests.
+        if !self.is_users {
+            return None;
         }
-        self.cluster.system().dead_letter(DeadLetter::new(name, type_name::<M>(), SendError::Stopped));
+        if !is_failed_call(failure) {
+            return Some(SendError::Failed);
+        }
+        self.cluster.0.host.note_loss(1, format_args!("{} failed on a message: {failure}", shown(name)));
+        Some(SendError::Stopped)
     }
 
     fn keep(&self, messages: Vec<Envelope<M>>) {
