@@ -11,10 +11,12 @@ import pathlib
 import re
 import shutil
 import signal
+import socketserver
 import ssl
 import struct
 import subprocess
 import sys
+import threading
 import urllib.request
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
@@ -70,8 +72,11 @@ class Cluster:
     def __init__(self, machine: Machine) -> None:
         self.machine, self.servers = machine, secured.start_servers(machine.outside)
         self.token = create_token("application", APPLICATION)
-        # Not the agent's own port: Consul starts its checks before it listens, so one could fail and end a lock.
-        check = {"tcp": f"{SERVERS[0]}:8300", "interval": "3s"}
+        # What TCP checks connect to. No agent's port will do: one of the servers is killed, and Consul checks before it listens.
+        target = socketserver.TCPServer(("127.0.0.1", 0), socketserver.BaseRequestHandler)
+        threading.Thread(target=target.serve_forever, daemon=True).start()
+        self.checked = f"127.0.0.1:{target.server_address[1]}"
+        check = {"tcp": self.checked, "interval": "3s"}
         in_file = {"name": "filed", "port": 80, "token": self.token, "check": check}
         secured.start_client_agent(machine, {"service": in_file, "watches": [WATCH | {"token": self.token}]})
         # From here on, neither the gossip key nor the token for DNS is in the configuration.
@@ -111,7 +116,7 @@ class Cluster:
         return wait_until(accepted, SECONDS_MAX, f"{path} had the expected answer")[0]
 
     def register_with_tcp_check(self, name: str) -> None:
-        check = {"TCP": f"{SERVERS[0]}:8300", "Interval": "1s"}
+        check = {"TCP": self.checked, "Interval": "1s"}
         put(HOST, "agent/service/register", {"Name": name, "Port": 80, "Check": check}, self.token)
         self.locks[name] = self.lock(name)
 
@@ -319,7 +324,7 @@ def checks_without_a_result_keep_their_locks(cluster: Cluster) -> None:
     """As right after a takeover, the agent has not read the catalog: here because its token is unknown."""
     token = json.loads(cluster.machine.must("cat", "/etc/consul.d/consul.json"))["acl"]["tokens"]["agent"]
     blind = create_token("blind-to-nodes", MIGRATES_WITHOUT_NODES)
-    checks = {"rare": {"TCP": f"{SERVERS[0]}:8300", "Interval": "100000h"}, "silent": {"TTL": "1h"}}
+    checks = {"rare": {"TCP": cluster.checked, "Interval": "100000h"}, "silent": {"TTL": "1h"}}
     for name, check in checks.items():
         put(HOST, "agent/service/register", {"Name": name, "Check": check | {"Status": "passing"}}, cluster.token)
         cluster.locks[name] = cluster.lock(name)
