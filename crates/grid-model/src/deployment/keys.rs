@@ -6,7 +6,7 @@ use super::builds::BuildId;
 ///
 /// | key | value | written by |
 /// |---|---|---|
-/// | `quorate-grid/NAME/descriptor` | the [text](super::Descriptor::parse) of a descriptor | you |
+/// | `quorate-grid/NAME/descriptor` | the [text](crate::Descriptor::parse) of a descriptor | you |
 /// | `quorate-grid/NAME/hosts/HOST/SESSION` | a [`Status`](super::Status) as JSON | each host, while it lives |
 /// | `quorate-grid/NAME/builds/BUILD` | a [schema](crate::schema::Schema::json) as JSON | each host, when it joins |
 /// | `quorate-grid/NAME/journal/…` | snapshots | the subsystems |

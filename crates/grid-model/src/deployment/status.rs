@@ -35,7 +35,7 @@ pub struct Status {
     pub descriptor: Option<String>,
     /// Why it has not applied what is in the key.
     pub refusal: Option<Refusal>,
-    /// Those that it runs, by the [name of the instance](super::Descriptor::instances).
+    /// Those that it runs, by the [name of the instance](crate::Descriptor::instances).
     pub subsystems: BTreeMap<String, Phase>,
     /// Of these subsystems, with the rates of about the last second.
     pub counters: Counters,

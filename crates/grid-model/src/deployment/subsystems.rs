@@ -16,7 +16,7 @@ use crate::schema::Schema;
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Subsystem {
-    /// The [name of the instance](super::Descriptor::instances).
+    /// The [name of the instance](crate::Descriptor::instances).
     pub name: String,
     /// The subsystem around it, which sends it all its signals.
     pub caller: Option<String>,

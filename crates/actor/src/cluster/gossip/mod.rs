@@ -52,7 +52,7 @@ enum Message {
 
 /// This member's part in the gossip. It is cheap to clone, and ends when the last clone and [`Watch`] are dropped.
 ///
-/// A value [arrives as it was set](encoding). One that is not of the type that you ask for counts as absent.
+/// A value [arrives as it was set](crate::encoding). One that is not of the type that you ask for counts as absent.
 #[derive(Clone)]
 pub struct Gossip(Arc<Running>);
 
